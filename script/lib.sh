@@ -336,6 +336,19 @@ build_venv() {
     mv "$stamp.new" "$stamp"
 }
 
+# --- Sweeps ---------------------------------------------------------------------------------------------------------
+
+choose_seed() { # Exports and prints CLUSSVC_SEED, which is new unless the caller has set it.
+    export CLUSSVC_SEED=${CLUSSVC_SEED:-$((RANDOM * 32768 + RANDOM + 1))}
+    [[ $CLUSSVC_SEED =~ ^[0-9]+$ ]] || fail "CLUSSVC_SEED is '$CLUSSVC_SEED'; set it to a number or unset it"
+    say "${0##*/}: CLUSSVC_SEED=$CLUSSVC_SEED"
+}
+
+seconds_of() { # Prints the value $1 of --minutes in whole seconds.
+    [[ $1 =~ ^[0-9]*\.?[0-9]+$ && $1 == *[1-9]* ]] || fail "--minutes is '$1'; give a positive number"
+    LC_ALL=C awk -v minutes="$1" 'BEGIN { printf "%d\n", minutes < 1 / 60 ? 1 : minutes * 60 }'
+}
+
 # --- Tests on other platforms ---------------------------------------------------------------------------------------
 
 lock_test_cache() { # Sets $cache to the directory for platform $1, and holds its lock until the next call or the exit.

@@ -1,7 +1,7 @@
 """A mirrored disk with a witness loses no synced write in mixed failures, and recovers without any command.
 
-Recovery only uses power switches and cables. CLUSSVC_FAILURES and CLUSSVC_SEED select the number of failures and
-their order. Run it with -s to follow its progress.
+Recovery only uses power switches and cables. Each kind of failure occurs once, and more follow until CLUSSVC_BUDGET_S
+has passed. CLUSSVC_SEED selects their order. The suite ``mirror-soak`` sets both.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from tests.machines import writer
 from tests.machines.forming import query, wait_witness_open
 from tests.machines.pair import HOST, wait_for
 
-FAILURES = int(os.environ.get("CLUSSVC_FAILURES", "30"))
+BUDGET_S = int(os.environ.get("CLUSSVC_BUDGET_S", "0"))
 SEED = int(os.environ.get("CLUSSVC_SEED", "1"))
 WRITER = f"/usr/bin/python3 -I -S {writer.__file__}"
 MOUNT_POINT = "/srv/FILES"
@@ -194,10 +194,16 @@ def service(pair):
         yield Service(pair, acknowledgements)
 
 
-@pytest.mark.timeout(600 + 300 * FAILURES)
-def test_no_synced_write_is_lost(service):
+def draw_failures(deadline_s):
     draw = random.Random(SEED)
-    failures = [kind for _ in range(FAILURES) for kind in draw.sample(KINDS, len(KINDS))][:FAILURES]
+    yield from draw.sample(KINDS, len(KINDS))
+    while time.monotonic() < deadline_s:
+        yield draw.choice(KINDS)
+
+
+@pytest.mark.timeout(600 + 300 * len(KINDS) + BUDGET_S)
+def test_no_synced_write_is_lost(service):
+    failures = draw_failures(time.monotonic() + BUDGET_S)
     owner = service.wait_redundant()
     for number, failure in enumerate(failures, 1):
         started_s = time.monotonic()

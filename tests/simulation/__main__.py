@@ -5,8 +5,10 @@ from __future__ import annotations
 import argparse
 import concurrent.futures
 import gc
+import itertools
 import multiprocessing
 import os
+import random
 import sys
 import time
 from collections import Counter
@@ -19,6 +21,7 @@ from tests.simulation.run import (
     LOCAL,
     REPLICAS,
     REVERTED,
+    SEED_BOUNDARIES,
     SITES,
     TIE_BREAKERS,
     RunResult,
@@ -39,6 +42,7 @@ def main() -> int:
     what = parser.add_mutually_exclusive_group(required=True)
     what.add_argument("--seed", type=int, help="run one scenario; the last line is its trace hash")
     what.add_argument("--seeds", metavar="A..B", help="run the scenarios of this range of seeds")
+    what.add_argument("--draw", type=int, metavar="N", help="run random seeds, determined by N, for --minutes")
     what.add_argument("--mutations", action="store_true", help="inject known bugs and check that each is detected")
     parser.add_argument("--jobs", type=int, default=1, help="number of processes (default 1)")
     parser.add_argument("--nodes", type=int, help="override the seed's cluster size")
@@ -64,6 +68,8 @@ def main() -> int:
     parser.add_argument("--shrink", action="store_true", help="search for a shorter scenario that fails the same way")
     parser.add_argument("--steps", action="store_true", help="print the steps of the scenario")
     arguments = parser.parse_args()
+    if arguments.draw is not None and not arguments.minutes:
+        parser.error("--draw needs a positive --minutes")
     gc.freeze()
     if arguments.mutations:
         from tests.simulation.mutations.runner import report
@@ -111,9 +117,18 @@ def _run_seed(task: tuple[int, int | None, str | None]) -> RunResult:
     return run_scenario(_draw_scenario(seed, nodes, log))
 
 
+def _seeds(arguments: argparse.Namespace) -> Iterator[int]:
+    if arguments.draw is None:
+        first, _, last = arguments.seeds.partition("..")
+        yield from range(int(first), int(last or first) + 1)
+        return
+    draw = random.Random(arguments.draw)
+    for start, end in itertools.cycle(itertools.pairwise(SEED_BOUNDARIES)):
+        yield draw.randrange(start, end)
+
+
 def _sweep(arguments: argparse.Namespace) -> int:
-    first, _, last = arguments.seeds.partition("..")
-    seeds = range(int(first), int(last or first) + 1)
+    seeds = _seeds(arguments)
     started_s, cpu_s = time.monotonic(), 0.0
     until_s = started_s + arguments.minutes * 60 if arguments.minutes else float("inf")
     totals: Counter[str] = Counter()
@@ -148,7 +163,7 @@ def _sweep(arguments: argparse.Namespace) -> int:
     return 1 if failures or not finished else 0
 
 
-def _results(seeds: range, arguments: argparse.Namespace, until_s: float) -> Iterator[RunResult]:
+def _results(seeds: Iterator[int], arguments: argparse.Namespace, until_s: float) -> Iterator[RunResult]:
     tasks = ((seed, arguments.nodes, arguments.log) for seed in seeds)
     if arguments.jobs == 1:
         for task in tasks:

@@ -78,6 +78,12 @@ AUTO_FROM = 50_000_000
 AGED_FROM = 60_000_000
 """From this seed on, counters and clocks start just below their limits. Half the runs use ``auto``."""
 
+SEED_BOUNDARIES = (
+    1, SEPARATE_FROM, FENCED_FROM, CHANGES_FROM, PARALLEL_FROM, DISK_LEASES_FROM, OUTAGES_FROM, STALLS_FROM, AUTO_FROM,
+    AGED_FROM, AGED_FROM + 10_000_000,
+)  # fmt: skip
+"""A sweep draws equally many seeds from each range between these."""
+
 UNAIDED_RECOVERY_MS = 90_000
 """After all faults and outages end, every group must recover unaided within this time (ten times for ``wan``)."""
 

@@ -1,6 +1,6 @@
 """About a minute of random scenarios, regression seeds, and the determinism of the simulator.
 
-``script/soak`` runs ten thousand seeds. ``python -m tests.simulation --seed N`` runs one.
+``script/soak`` runs new seeds. ``python -m tests.simulation --seed N`` runs one.
 """
 
 from __future__ import annotations
@@ -148,7 +148,7 @@ def test_random_scenario_with_the_profile_auto_passes_and_changes_the_lease() ->
 
 
 def test_large_cluster_survives_a_node_failure() -> None:
-    """All nodes exchange heartbeats, so this uses the ordered-log model and slow timings. ``script/soak`` uses 64."""
+    """All nodes exchange heartbeats, so this uses the ordered-log model and slow timings. ``largest`` uses 64."""
     count = int(os.environ.get("CLUSSVC_LARGEST", "16"))
     with World(nodes=count, log="ordered", timing=WAN) as world:
         world.start()

@@ -6,6 +6,7 @@ import os
 from dataclasses import dataclass
 
 TIERS = ("default", "system", "all")
+SEED_VARIABLE = "CLUSSVC_SEED"
 WORKERS_MAX = 8
 """More workers would wait for the disk and for the longest file."""
 
@@ -17,6 +18,12 @@ class Suite:
     name: str
     tier: str
     contents: str
+    minutes: float = 1
+    """A sweep's time budget. For other suites, a rough estimate on two cores that applies until a pass is recorded."""
+    is_sweep: bool = False
+    """Whether its script takes ``--minutes``, and a seed in ``SEED_VARIABLE``."""
+    packages: str = ""
+    """The function ``missing_for_NAME`` of script/lib.sh that lists its servers. Tests need root to start them."""
     has_deadlines: bool = False
     """Whether its tests mostly wait for real processes. Only these are repeated after a timeout."""
     script: tuple[str, ...] = ()
@@ -25,6 +32,11 @@ class Suite:
     needs_root: bool = False
     records_tests: bool = True
     """Whether it is one pytest run on this machine, which can continue after its last completed file."""
+
+    @property
+    def can_run_whole(self) -> bool:
+        """Whether this user has the privileges for all its tests."""
+        return os.geteuid() == 0 or not (self.needs_root or self.packages)
 
     @property
     def workers(self) -> int:
@@ -36,41 +48,79 @@ class Suite:
         return min(2 * cores if self.has_deadlines else cores, WORKERS_MAX)
 
 
-def _scripted(name: str, contents: str, **details) -> Suite:
-    return Suite(name, "all", contents, script=(f"script/test-{name}",), needs_root=True, **details)
+def _with_servers(name: str, tier: str, contents: str, minutes: int) -> Suite:
+    return Suite(name, tier, contents, minutes, has_deadlines=True, packages="all_tests")
 
 
-def _sweep(name: str, contents: str, *script: str) -> Suite:
-    return Suite(name, "all", contents, script=script, records_tests=False)
+def _scripted(name: str, contents: str, minutes: int, **details) -> Suite:
+    details.setdefault("script", (f"script/test-{name}",))
+    return Suite(name, "all", contents, minutes, needs_root=True, **details)
 
 
+def _emulated(name: str, contents: str, minutes: int, *options: str) -> Suite:
+    script = ("script/test-kernels", *options)
+    contents += " in an emulated machine"
+    return _scripted(name, contents, minutes, script=script, packages="all_tests", records_tests=False)
+
+
+def _mirrored(name: str, contents: str, minutes: int, keywords: str) -> Suite:
+    tests = ("tests/machines", "--ignore=tests/machines/test_mixed_failures.py", "-k", keywords)
+    return _scripted(name, contents, minutes, script=("script/test-machines",), script_defaults=tests)
+
+
+def _on_debian_13(name: str, tier: str, minutes: int) -> Suite:
+    return _scripted(
+        name,
+        f"the {tier} tier on Debian 13",
+        minutes,
+        script=("script/test-distribution",),
+        script_defaults=("trixie", tier, "--no-record"),
+        records_tests=False,
+    )
+
+
+def _simulated(name: str, contents: str, minutes: int) -> Suite:
+    return Suite(name, "all", contents, minutes, script=("script/soak", f"--{name}"), records_tests=False)
+
+
+def _sweep(name: str, contents: str, minutes: int, script: str, **details) -> Suite:
+    return Suite(name, "all", contents, minutes, script=(script,), is_sweep=True, records_tests=False, **details)
+
+
+_MIRROR_FAULTS = "failed_disk or split_brain or held_write"
 SUITES = (
-    Suite("unit", "default", "linters, types, unit tests, scenarios and short simulations"),
-    Suite("loopback", "default", "threads, sockets and a real three-node failover", has_deadlines=True),
-    Suite("simulation", "system", "regression seeds, and a sample of mutations for each safety rule"),
-    Suite("compatibility", "system", "commands and formats beside earlier releases; the wheel"),
-    Suite("services", "system", "a client and a fault for each service, the console, an upgrade", has_deadlines=True),
-    Suite("adapters", "all", "the longest tests of resource types", has_deadlines=True),
-    Suite("console", "all", "the other pages of the console, in a browser", has_deadlines=True),
-    Suite("cluster", "all", "the other tests of real clusters", has_deadlines=True),
-    Suite("releases", "all", "clusters of every earlier release", has_deadlines=True),
-    Suite("guides", "all", "every guide, command by command", has_deadlines=True),
-    Suite("mariadb", "all", "faults, settings and adoption of replicated MariaDB", has_deadlines=True),
-    _scripted("postgresql", "settings, backups, restores and upgrades of PostgreSQL"),
-    _scripted("sites", "routed networks, sites, witnesses and mocks of cloud APIs"),
-    _scripted("file-servers", "SMB, NFS and Active Directory"),
-    _scripted("migration", "imports from real Pacemaker and keepalived; PAF and Galera"),
-    _scripted("ansible", "the Ansible collection"),
-    _scripted("packages", "the release artifacts, installed on Debian 12 and 13"),
-    _scripted("kernels", "SCSI, multipath, LVM and NFS in an emulated machine", records_tests=False),
-    _sweep("apparmor", "the resource types under AppArmor in an emulated machine", "script/test-kernels", "--apparmor"),
-    _scripted("machines", "the Mirrored Disk on two emulated machines"),
-    _scripted("pythons", "unit tests and a failover on Python 3.11 to 3.14", records_tests=False),
-    _scripted("distribution", "the first two tiers on Debian 13", script_defaults=("trixie",), records_tests=False),
-    _sweep("fuzz", "a million inputs for each C parser", "script/fuzz"),
-    _sweep("mutations", "known bugs that the simulator must catch", "script/soak", "--mutations"),
-    _sweep("soak", "ten thousand simulator seeds", "script/soak"),
-    _sweep("torture", "half an hour of faults in five real nodes", "script/torture"),
+    Suite("unit", "default", "linters, types, unit tests, scenarios and short simulations", 3),
+    Suite("loopback", "default", "threads, sockets and a real three-node failover", 1, has_deadlines=True),
+    Suite("simulation", "system", "regression seeds, and a sample of mutations for each safety rule", 3),
+    Suite("compatibility", "system", "commands and formats beside earlier releases; the wheel", 2),
+    _with_servers("services", "system", "a client and a fault for each service, the console, an upgrade", 10),
+    _with_servers("adapters", "all", "the longest tests of resource types", 9),
+    _with_servers("console", "all", "the other pages of the console, in a browser", 3),
+    _with_servers("cluster", "all", "the other tests of real clusters", 19),
+    _with_servers("releases", "all", "clusters of every earlier release", 7),
+    _with_servers("guides", "all", "every guide, command by command", 8),
+    _with_servers("mariadb", "all", "faults, settings and adoption of replicated MariaDB", 3),
+    _scripted("postgresql", "settings, backups, restores and upgrades of PostgreSQL", 19, packages="postgresql"),
+    _scripted("sites", "routed networks, sites, witnesses and mocks of cloud APIs", 30, packages="sites"),
+    _scripted("file-servers", "SMB, NFS and Active Directory", 26, packages="file_servers"),
+    _scripted("migration", "imports from real Pacemaker and keepalived; PAF and Galera", 22, packages="migration"),
+    _scripted("ansible", "the Ansible collection", 10),
+    _scripted("packages", "the release artifacts, installed on Debian 12 and 13", 40),
+    _emulated("kernels", "SCSI, NFS, the packet filter and cgroup limits", 25),
+    _emulated("volumes", "LVM, LUKS and growing disks", 20, "--volumes"),
+    _emulated("multipath", "disks with several paths", 20, "--multipath"),
+    _emulated("apparmor", "the resource types under AppArmor", 33, "--apparmor"),
+    _mirrored("machines", "the Mirrored Disk on two emulated machines", 25, f"not ({_MIRROR_FAULTS})"),
+    _mirrored("mirror-faults", "failed disks and split brain of the Mirrored Disk", 25, _MIRROR_FAULTS),
+    _scripted("pythons", "unit tests and a failover on Python 3.11 to 3.14", 21, records_tests=False),
+    _on_debian_13("distribution", "default", 15),
+    _on_debian_13("distribution-system", "system", 40),
+    _simulated("mutations", "known bugs that the simulator must catch", 24),
+    _simulated("largest", "a simulated cluster of 64 nodes", 3),
+    _sweep("fuzz", "random inputs for each C parser", 5, "script/fuzz"),
+    _sweep("soak", "random scenarios in the simulator", 20, "script/soak"),
+    _sweep("torture", "random faults in five real nodes", 30, "script/torture", packages="all_tests"),
+    _sweep("mirror-soak", "random power and link failures of a mirror", 30, "script/test-machines", needs_root=True),
 )
 PYTEST_SUITES = tuple(suite.name for suite in SUITES if not suite.script)
 

@@ -6,9 +6,10 @@ import textwrap
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from tests.tiers.passes import format_duration
 from tests.tiers.results import Outcome, Record
 from tests.tiers.runner import SuiteRun
-from tests.tiers.suites import SUITES
+from tests.tiers.suites import SEED_VARIABLE, SUITES
 
 WHY_LEFT_OUT = {
     "default": "'script/test' runs them",
@@ -16,7 +17,7 @@ WHY_LEFT_OUT = {
     "all": "together they take hours; 'script/test all' or 'script/test SUITE' runs them",
 }
 FAILURES_SHOWN_MAX = 30
-ROW = "{:<15}{:<12}{:>8}{:>8}{:>9}{:>10}{:>9}"
+ROW = "{:<21}{:<12}{:>8}{:>8}{:>9}{:>10}{:>9}"
 
 
 def summary(runs: Sequence[SuiteRun]) -> str:
@@ -25,21 +26,27 @@ def summary(runs: Sequence[SuiteRun]) -> str:
         ("Suites left out:", list(_left_out(runs))),
         ("Skipped:", [line for run in runs for line in _skipped(run)]),
         ("Repeated once, alone, after a timeout:", [line for run in runs for line in _with_logs(run, _repeated(run))]),
+        ("To repeat a sweep with its seed:", [_sweep_command(run) for run in runs if run.seed is not None]),
         ("Failed:", [line for run in runs for line in _failures(run)]),
     ):
         if entries:
             lines += ["", title, *(f"  {entry}" for entry in entries)]
     lines += ["", ROW.format("Suite", "Result", "Passed", "Failed", "Skipped", "Repeated", "Time"), *map(_row, runs)]
-    lines.append(ROW.format("total", *[""] * 5, _duration(sum(run.seconds for run in runs))))
+    lines.append(ROW.format("total", *[""] * 5, format_duration(sum(run.seconds for run in runs))))
     return "\n".join(lines)
 
 
 def _left_out(runs: Sequence[SuiteRun]) -> Iterator[str]:
-    selected = {run.suite for run in runs}
+    selected = {run.suite.name for run in runs}
     for tier, why in WHY_LEFT_OUT.items():
-        names = [suite.name for suite in SUITES if suite.tier == tier and suite not in selected]
+        names = [suite.name for suite in SUITES if suite.tier == tier and suite.name not in selected]
         if names:
             yield from textwrap.wrap(f"{', '.join(names)}: {why}.", 110, subsequent_indent="  ", break_on_hyphens=False)
+
+
+def _sweep_command(run: SuiteRun) -> str:
+    arguments = " ".join(run.arguments) or f"--minutes {run.suite.minutes:g}"
+    return f"{SEED_VARIABLE}={run.seed} script/test {run.suite.name} {arguments}"
 
 
 def _skipped(run: SuiteRun) -> Iterator[str]:
@@ -78,8 +85,4 @@ def _with_logs(run: SuiteRun, records: list[Record]) -> Iterator[str]:
 def _row(run: SuiteRun) -> str:
     outcomes = Counter(record.outcome for record in run.records())
     counts = (outcomes[Outcome.PASSED], len(_failed(run)), outcomes[Outcome.SKIPPED], len(_repeated(run)))
-    return ROW.format(run.suite.name, run.verdict, *(counts if outcomes else "----"), _duration(run.seconds))
-
-
-def _duration(seconds: float) -> str:
-    return "{}:{:02}".format(*divmod(round(seconds), 60))
+    return ROW.format(run.suite.name, run.verdict, *(counts if outcomes else "----"), format_duration(run.seconds))
