@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, cast
@@ -10,21 +11,26 @@ from clussvc import api
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
 from clussvc.admin.impact import consequences
+from clussvc.admin.typed_queries import NoAnswer, NodeTopic
 from clussvc.api.requests import encoded
 from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.validate.host.needs import node_needs
-from clussvc.global_update.updates import StopNode, Update
+from clussvc.global_update.updates import MoveGroup, StopNode, Update
 from clussvc.groups.planning.drain import Avoided
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.operations import Operation
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
+from clussvc.operations.typed_state import to_json
 from clussvc.patching.report import next_window, patch_report, window_obstacle, window_row
-from clussvc.patching.rules import failures, moves
+from clussvc.patching.results import PatchHost, PatchJob
+from clussvc.patching.rules import abandoned, batches, failures, moves
 from clussvc.patching.rules.checks import Obstacle, recovery_problem, service_obstacles
-from clussvc.patching.values.runs import ACTIONS, PATCH_TOPIC, due_window, failed_before, patch_runs
+from clussvc.patching.values.jobs import Action, HostFacts, HostQuestion, JobQuestion, JobStatus, without_nulls
+from clussvc.patching.values.runs import PATCH_TOPIC, due_window, failed_before, patch_runs
 from clussvc.patching.values.settings import PatchSettings, patch_settings, shown_settings
 from clussvc.resource_manager.alternatives import without_spares
 from clussvc.resource_manager.hooks.calls import CallHook
@@ -32,8 +38,6 @@ from clussvc.resource_manager.hooks.calls import CallHook
 if TYPE_CHECKING:
     from clussvc.patching.results import (
         PatchFailure,
-        PatchHost,
-        PatchJob,
         PatchLimits,
         PatchMove,
         PatchNodeState,
@@ -44,7 +48,10 @@ if TYPE_CHECKING:
         PlannedNode,
     )
 
-_HOST_FACTS: Final = ("silent", "unmanaged", "manager", "starts_at_boot", "pending", "reboot_reason", "enabled_units")
+SIMULATION_S: Final = 15.0
+"""How long an outlook simulates turns. All turns of the largest cluster could take longer than a client waits."""
+_HOSTS: Final = NodeTopic(PATCH_TOPIC, HostQuestion, HostFacts)
+_JOBS: Final = NodeTopic(PATCH_TOPIC, JobQuestion, JobStatus)
 
 
 class PatchHandler(Handler):
@@ -52,24 +59,31 @@ class PatchHandler(Handler):
 
     @answers(api.patch.status)
     def status(self) -> PatchStatus:
-        config, now_ms, runs = self.config, wall_ms(), patch_runs(self.config)
+        config = self.config
+        now_ms = wall_ms()
+        runs = patch_runs(config)
         return {
             "settings": self.access.redactor().redact_nested(shown_settings(config)),
             "next_window": next_window(config, now_ms),
             "due_window": window_row(config, due_window(config, now_ms)),
             "obstacle": window_obstacle(config, now_ms),
-            "last_run": patch_report(runs[-1]) if runs else None,
+            "last_run": self._report(runs[-1]) if runs else None,
         }
 
     @answers(api.patch.report)
     def report(self, number: int | None = None) -> PatchReport:
         runs = [run for run in patch_runs(self.config) if number in (None, run.number)]
         if runs:
-            return patch_report(runs[-1])
+            return self._report(runs[-1])
         if number is None:
             raise Refused(Report.of("operation-not-found", Win32.NOT_FOUND, "The nodes have not been patched yet."))
         template = "Operation {number} is not a patch run that is still kept. See 'cluster operation list'."
         raise Refused(Report.of("operation-not-found", Win32.NOT_FOUND, template, number=number))
+
+    def _report(self, run: Operation) -> PatchReport:
+        report = patch_report(run)
+        report["remedy"] = abandoned.leftovers(self.config, run) or report["remedy"]
+        return report
 
     @answers(api.patch.outlook)
     def outlook(self, settings: dict[str, str], nodes: list[str] | None = None, details: bool = False) -> PatchOutlook:
@@ -82,15 +96,15 @@ class PatchHandler(Handler):
         if not named:
             raise BadArgument("The list of nodes is empty. Name at least one, or leave the list out.")
         order = moves.patch_order(config, named.values(), self.access.view().coordinator)
-        question: dict[str, object] = {
-            "topic": PATCH_TOPIC,
-            "pending": details and not chosen.command,
-            "details": details,
-        }
-        question["units"] = _server_units(self.access.call_hook, config, order) if details else []
-        hosts = self.access.inquire(question, [node.name for node in order])
-        rows = [self._planned(node, hosts[node.name], reboots=chosen.reboot != "never") for node in order]
-        groups = _add_moves(config, order, rows) if details else {}
+        units = _server_units(self.access.call_hook, config, order) if details else []
+        question = HostQuestion(pending=details and not chosen.command, details=details, units=tuple(units))
+        hosts = _HOSTS.ask(self.access, question, [node.name for node in order])
+        until_s = time.monotonic() + SIMULATION_S
+        rows: list[PlannedNode] = []
+        for node in order:
+            simulates = not rows or time.monotonic() < until_s
+            rows.append(self._planned(node, hosts[node.name], reboots=chosen.reboot != "never", simulates=simulates))
+        groups = _add_moves(config, order, rows, until_s) if details else {}
         wanted = (group for node in config.nodes.values() for group in moves.wanted_groups(config, node))
         return {
             "limits": _limits(chosen),
@@ -100,14 +114,15 @@ class PatchHandler(Handler):
             "groups": groups,
         }
 
-    def _planned(self, node: Node, host: Mapping[str, object], *, reboots: bool) -> PlannedNode:
-        facts = {name: host[name] for name in _HOST_FACTS if name in host}
+    def _planned(self, node: Node, host: HostFacts | NoAnswer, *, reboots: bool, simulates: bool) -> PlannedNode:
+        facts = PatchHost(silent=host.reason) if isinstance(host, NoAnswer) else cast("PatchHost", to_json(host))
         return {
             "node": node.name,
             "state": node.state.value,
             "left_over": moves.is_left_over(node),
-            "host": cast("PatchHost", facts),
-            "obstacles": [*map(encoded, self._obstacles(node, reboots=reboots))],
+            "host": facts,
+            "obstacles": [*map(encoded, self._obstacles(node, reboots=reboots, simulates=simulates))],
+            "simulated": simulates,
             "moves": [],
             "stops": [group.name for group in moves.wanted_groups(self.config, node) if group.instance_of is not None],
         }
@@ -116,19 +131,25 @@ class PatchHandler(Handler):
     def obstacles(self, name: str, reboots: bool = True) -> list[PatchObstacle]:
         return [*map(encoded, self._obstacles(self.node(name), reboots=reboots))]
 
-    def _obstacles(self, node: Node, *, reboots: bool) -> Iterator[Obstacle]:
+    def _obstacles(self, node: Node, *, reboots: bool, simulates: bool = True) -> Iterator[Obstacle]:
         if not node.up or node.stopping:
             yield Obstacle(code="node-down", text=f"{node.name} is not up.")
+            return
+        if not simulates:
+            yield from service_obstacles(self.config, node, {})
             return
         config, unready = self._checked(node)
         own = [*service_obstacles(config, node, unready)]
         yield from own
         # The impact analysis adds quorum, and what follows from dependencies between groups.
-        first = moves.hand_over(config, node, unready, ()).updates
-        moved = {getattr(update, "group", None) for update in first}
-        second = (update for update in moves.stop_rest(config, node, unready, (), ()).updates)
-        updates = [*first, *(update for update in second if getattr(update, "group", None) not in moved - {None})]
-        _, impact = consequences(self.access, config, [*updates, *([StopNode(node=node.id)] if reboots else [])])
+        updates = list(moves.hand_over(config, node, unready, ()).updates)
+        moved = {update.group for update in updates if isinstance(update, MoveGroup)}
+        for update in moves.stop_rest(config, node, unready, (), ()).updates:
+            if not isinstance(update, MoveGroup) or update.group not in moved:
+                updates.append(update)
+        if reboots:
+            updates.append(StopNode(node=node.id))
+        _, impact = consequences(self.access, config, updates)
         for warning in impact.warnings:
             if warning.code in ("quorum-lost", "no-quorum") or (warning.risky and not own):
                 yield Obstacle(code=warning.code, text=warning.text)
@@ -140,7 +161,8 @@ class PatchHandler(Handler):
 
     @answers(api.patch.node_state)
     def node_state(self, name: str, groups: list[str] | None = None) -> PatchNodeState:
-        config, node = self.config, self.node(name)
+        config = self.config
+        node = self.node(name)
         wanted = moves.wanted_groups(config, node)
         awaited = [group for group in map(config.group_named, groups or ()) if group and is_wanted(config, group)]
         withheld = (config.groups[key] for key in node.withheld if key in config.groups)
@@ -159,6 +181,7 @@ class PatchHandler(Handler):
             "withheld": [group.name for group in withheld if is_wanted(config, group)],
             "owners": _owners(config),
             "problem": recovery_problem(config, node, awaited) or fault,
+            "batches": batches.batch_count(config, node),
         }
 
     @answers(api.patch.failures)
@@ -176,15 +199,17 @@ class PatchHandler(Handler):
     @makes(api.patch.hand_over)
     def hand_over(self, name: str, later: list[str]) -> Update:
         self._require_run()
-        config, unready = self._checked(self.node(name))
-        return moves.hand_over(config, self.node(name), unready, self._ids(later))
+        node = self.node(name)
+        config, unready = self._checked(node)
+        return batches.first_batch(config, node, moves.hand_over(config, node, unready, self._ids(later)))
 
     @makes(api.patch.stop_rest)
     def stop_rest(self, name: str, later: list[str], groups: list[str]) -> Update:
         self._require_run()
-        config, unready = self._checked(self.node(name))
-        stop = [self.group(group).id for group in groups]
-        return moves.stop_rest(config, self.node(name), unready, self._ids(later), stop)
+        node = self.node(name)
+        config, unready = self._checked(node)
+        stop = {self.group(group).id for group in groups}
+        return batches.first_batch(config, node, moves.stop_rest(config, node, unready, self._ids(later), stop))
 
     @makes(api.patch.bring_back)
     def bring_back(self, name: str, hosts: bool) -> Update:
@@ -194,10 +219,12 @@ class PatchHandler(Handler):
     @answers(api.patch.job)
     def job(self, name: str, action: str) -> PatchJob:
         self._require_run()
-        assert action in ACTIONS
         node = self.node(name).name
-        question = {"topic": PATCH_TOPIC, "operation": self.caller.operation, "action": action}
-        return cast("PatchJob", self.access.inquire(question, [node])[node])
+        question = JobQuestion(operation=self.caller.operation, action=Action(action))
+        job = _JOBS.ask(self.access, question, [node])[node]
+        if isinstance(job, NoAnswer):
+            return PatchJob(silent=job.reason)
+        return cast("PatchJob", without_nulls(to_json(job)))
 
     def _require_run(self) -> None:
         if not any(run.number == self.caller.operation for run in patch_runs(self.config)):
@@ -208,15 +235,21 @@ class PatchHandler(Handler):
         return [node.id for node in self.config.nodes.values() if node.name in names]
 
 
-def _add_moves(config: Config, order: Sequence[Node], rows: Sequence[PlannedNode]) -> dict[str, str]:
-    """Add the expected moves to the rows, and return where the moved groups end up."""
-    turns = [*moves.rehearse(config, order, wall_ms())]
-    final, _ = turns[-1]
-    for row, ((before, emptied), (resumed, _)) in zip(rows, pairwise(turns), strict=True):
+def _add_moves(config: Config, order: Sequence[Node], rows: Sequence[PlannedNode], until_s: float) -> dict[str, str]:
+    """Add the expected moves to the rows until that time, and return where the moved groups end up if that is known."""
+    turns = pairwise(moves.rehearse(config, order, wall_ms()))
+    resumed = config
+    for row in rows:
+        if time.monotonic() >= until_s:
+            row["simulated"] = False
+            continue
+        (before, emptied), (resumed, _) = next(turns)
         row["moves"] = _moves_between(_owners(before), _owners(emptied))
         row["moves"] += _moves_between(_owners(emptied), _owners(resumed))
+    if not rows[-1]["simulated"]:
+        return {}
     moved = {move["group"] for row in rows for move in row["moves"]}
-    return {group: node for group, node in _owners(final).items() if group in moved}
+    return {group: node for group, node in _owners(resumed).items() if group in moved}
 
 
 def _server_units(call_hook: CallHook, config: Config, nodes: Sequence[Node]) -> list[str]:

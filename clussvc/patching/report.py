@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from clussvc.diagnostics.rules.operation_problems import incomplete_operation
 from clussvc.diagnostics.rules.subjects import of_cluster
@@ -14,14 +13,16 @@ from clussvc.model.config import Config, Node
 from clussvc.model.operations import Operation, running
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
+from clussvc.patching.rules.abandoned import is_abandoned, leftovers
 from clussvc.patching.rules.checks import service_obstacles
 from clussvc.patching.rules.moves import is_left_over
 from clussvc.patching.values.runs import due_window, patch_runs
 from clussvc.patching.values.schedule import Window
 from clussvc.patching.values.settings import patch_schedule
+from clussvc.patching.values.stored_report import NodeRow, Outcome, read_report, row_to_json
 
 if TYPE_CHECKING:
-    from clussvc.patching.results import PatchReport, PatchWindow
+    from clussvc.patching.results import PatchedNode, PatchReport, PatchWindow
 
 START_MS: Final = 30_000
 """A run that has not started this long after its window has opened is overdue."""
@@ -30,7 +31,7 @@ START_MS: Final = 30_000
 def patch_report(run: Operation) -> PatchReport:
     """Describe a run."""
     progress = run.progress
-    result = json.loads(progress.result)
+    stored = read_report(progress.result)
     return {
         "operation": run.number,
         "status": run.status.value,
@@ -38,22 +39,28 @@ def patch_report(run: Operation) -> PatchReport:
         "started_ms": run.started_ms,
         "ended_ms": run.ended_ms,
         "progress": progress.lines[-1] if progress.lines and not run.ended else "",
-        "nodes": result.get("nodes", []),
-        "groups": result.get("groups", {}),
+        "nodes": [_public_row(run, row) for row in stored.nodes],
+        "groups": dict(stored.groups),
         "error": progress.error.message if progress.error else "",
-        "remedy": progress.left_behind or result.get("remedy", ""),
-        "output": result.get("output", ""),
+        "remedy": progress.left_behind or stored.remedy,
+        "output": stored.output,
+        "shortened": stored.shortened,
     }
+
+
+def _public_row(run: Operation, row: NodeRow) -> PatchedNode:
+    if run.ended and row.outcome is Outcome.RUNNING:
+        note = "The run ended in its turn without a clean-up, so a reboot or the post-update hook may be missing."
+        row = replace(row, outcome=Outcome.FAILED, notes=(*row.notes, note))
+    return cast("PatchedNode", row_to_json(row))
 
 
 def patch_advice(config: Config, node: Node) -> str:
     """Return the next step for a node that a run has taken out of service and still works on, or an empty string."""
     is_running = any(not run.ended for run in patch_runs(config))
-    return (
-        advice(f"{node.name} is being patched. Follow the run:", "patch wait")
-        if is_running and is_left_over(node)
-        else ""
-    )
+    if is_running and is_left_over(node):
+        return advice(f"{node.name} is being patched. Follow the run:", "patch wait")
+    return ""
 
 
 def paused_advice(config: Config, node: Node) -> str:
@@ -69,31 +76,32 @@ def window_obstacle(config: Config, now_ms: int) -> str:
     window = due_window(config, now_ms)
     if window is None:
         return ""
-    for operation in running(config.operations):
-        return f"operation {operation.number} ({operation.description}) is running"
+    operations = running(config.operations)
+    if operations:
+        return f"operation {operations[0].number} ({operations[0].description}) is running"
     for node in config.nodes.values():
         if not node.up:
             return f"{node.name} is down, and a scheduled run needs every node"
     if now_ms - window.start_ms < START_MS:
         return ""
     for node in config.nodes.values():
-        for obstacle in service_obstacles(config, node, {}):
+        obstacle = next(service_obstacles(config, node, {}), None)
+        if obstacle is not None:
             return f"{node.name} cannot be taken out of service. {obstacle.text.rstrip('.')}"
     return "its start is refused"
 
 
 def patch_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Yield the failure of the latest run, and a window that is open but blocked."""
-    config, now_ms = snapshot.config, snapshot.now_ms
-    for run in patch_runs(config)[-1:]:
-        if run.needs_attention:
-            error = run.progress.error
-            is_missed = error is not None and error.code == "window-missed"
-            summary = "the scheduled patch run did not start" if is_missed else f"patch run {run.number} has failed"
-            dismiss = "The next run clears this problem. To dismiss it sooner:"
-            yield replace(incomplete_operation(config, run, dismiss), summary=summary)
-    window = open_window(config, now_ms)
-    if window is not None and (obstacle := window_obstacle(config, now_ms)):
+    config = snapshot.config
+    runs = patch_runs(config)
+    if runs and runs[-1].needs_attention:
+        yield _run_problem(config, runs[-1])
+    window = open_window(config, snapshot.now_ms)
+    if window is None:
+        return
+    obstacle = window_obstacle(config, snapshot.now_ms)
+    if obstacle:
         yield of_cluster(config)(
             code="patch-window-blocked",
             summary="the patch window is open, but its run cannot start",
@@ -101,6 +109,19 @@ def patch_problems(snapshot: Snapshot) -> Iterator[Problem]:
             next_step=advice(f"It is retried until {window['end']}. For details:", "patch run", {"dry-run": True}),
             since_ms=window["start_ms"],
         )
+
+
+def _run_problem(config: Config, run: Operation) -> Problem:
+    error = run.progress.error
+    if is_abandoned(run):
+        summary = f"patch run {run.number} was abandoned"
+        run = replace(run, progress=replace(run.progress, left_behind=leftovers(config, run)))
+    elif error is not None and error.code == "window-missed":
+        summary = "the scheduled patch run did not start"
+    else:
+        summary = f"patch run {run.number} has failed"
+    dismiss = "The next run clears this problem. To dismiss it sooner:"
+    return replace(incomplete_operation(config, run, dismiss), summary=summary)
 
 
 def open_window(config: Config, now_ms: int) -> PatchWindow | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.patching.rules.checks import Obstacle
@@ -36,7 +36,7 @@ class PatchedNode(TypedDict):
 
 class PatchReport(TypedDict):
     """One run. ``groups`` has the final node of each group that was moved, and ``output`` the last lines of the job
-    that failed.
+    that failed. If it is ``shortened``, these and the lists of packages and moves may be incomplete.
     """
 
     operation: int
@@ -50,6 +50,7 @@ class PatchReport(TypedDict):
     error: str
     remedy: str
     output: str
+    shortened: NotRequired[bool]
 
 
 class PatchWindow(TypedDict):
@@ -89,7 +90,10 @@ class PatchHost(TypedDict, total=False):
 
 
 class PlannedNode(TypedDict):
-    """The turn of one node. ``left_over`` is true if an earlier run has left it out of service."""
+    """The turn of one node. ``left_over`` is true if an earlier run has left it out of service.
+
+    Unless there was time to have it ``simulated``, it has no moves and may lack obstacles.
+    """
 
     node: str
     state: str
@@ -98,6 +102,7 @@ class PlannedNode(TypedDict):
     obstacles: list[PatchObstacle]
     moves: list[PatchMove]
     stops: list[str]
+    simulated: NotRequired[bool]
 
 
 class PatchLimits(TypedDict):
@@ -130,7 +135,8 @@ class PatchNodeState(TypedDict):
 
     ``owners`` has the node of each running failover group. ``failover_groups`` and ``instances`` should be online on
     this node, and ``online`` are those that are. ``withheld`` are stopped until the run lets them return.
-    ``failed_ms`` is the time of the latest failure in the cluster.
+    ``failed_ms`` is the time of the latest failure in the cluster. ``batches`` is how often ``hand_over`` or
+    ``stop_rest`` must be sent to reach all groups.
     """
 
     at_ms: int
@@ -145,6 +151,7 @@ class PatchNodeState(TypedDict):
     withheld: list[str]
     owners: dict[str, str]
     problem: str
+    batches: NotRequired[int]
 
 
 class PatchJob(TypedDict, total=False):

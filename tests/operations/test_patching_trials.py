@@ -5,6 +5,7 @@ import pytest
 from clussvc import api
 from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import ReportStates, ResourceFailure
+from clussvc.operations.rolling.instances import Lost
 from tests.operations.scenarios.patching import create_application
 from tests.operations.test_patching import SHORT, Patching, moves, outcomes
 
@@ -125,6 +126,26 @@ def test_a_run_does_not_succeed_while_a_moved_group_fails(world):
     report = world.patch(PatchReboot="never")
 
     assert (report["status"], set(outcomes(report).values())) == ("failed", {"patched"})
+
+
+def test_a_run_does_not_succeed_while_a_moved_group_has_no_owner(world):
+    world.send(api.resource.remove_owner("Job", "NODE3"))
+    world.send(api.node.pause("NODE1"))
+    world.machines.on_start = lambda node, action: action == "update" and world.access.kill("NODE2")
+
+    report = world.patch(["NODE1"], PatchReboot="never")
+
+    assert world.owner() == "(none)"
+    assert "The run has moved that group" in report["error"]
+
+
+def test_a_watch_does_not_start_over_for_ever(world, monkeypatch):
+    def lose(*_):
+        raise Lost
+
+    monkeypatch.setattr("clussvc.patching.operations.trials.await_healthy", lose)
+
+    assert "APP stopped or moved 5 times" in world.patch(["NODE1"])["error"]
 
 
 def test_a_group_that_was_broken_before_does_not_keep_the_updates_out(world):

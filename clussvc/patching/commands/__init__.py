@@ -74,7 +74,8 @@ def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen
     'cluster patch' does the same. An administrator's options override the stored settings for this run.
     --force accepts the outages that --dry-run shows.
     """
-    settings, names = _given(options), [name for text in nodes for name in split_list(text)] or None
+    settings = _given(options)
+    names = [name for text in nodes for name in split_list(text)] or None
     start = api.patch.run_with(settings, names) if settings else api.patch.run(names)
     planned = operation.plan_of(session, start)
     if session.whatif:
@@ -105,15 +106,18 @@ def wait(session: Session, timeout_s: int | None) -> Screen:
     """Follow the latest run to its end, and show its report. The command fails unless the run has succeeded."""
     session.require_terminal()
     require_level(session.cluster)
-    limit_s, began_s = timeout_s or session.limit_s(), time.monotonic()
+    limit_s = timeout_s or session.limit_s()
+    began_s = time.monotonic()
     shown = ""
-    while pending := _pending_start(session):
+    pending = _pending_start(session)
+    while pending:
         if limit_s is not None and time.monotonic() - began_s >= limit_s:
             raise CommandFailed(STATUS_PENDING, pending, "pending")
         if pending != shown:
             session.progress(f"{pending} Waiting for it...")
         shown = pending
         time.sleep(START_POLL_S)
+        pending = _pending_start(session)
     left_s = None if limit_s is None else max(0.0, began_s + limit_s - time.monotonic())
     row = session.call(api.operation.show(session.call(api.patch.report())["operation"]))
     return _outcome(session, client.follow(session.client, row, limit_s=left_s, show=session.progress))
@@ -122,7 +126,8 @@ def wait(session: Session, timeout_s: int | None) -> Screen:
 def _pending_start(session: Session) -> str:
     """Describe the scheduled run that is due, unless a run is under way."""
     status = session.call(api.patch.status())
-    window, latest = status["due_window"], status["last_run"]
+    window = status["due_window"]
+    latest = status["last_run"]
     if window is None or (latest is not None and not latest["ended_ms"]):
         return ""
     because = f": {status['obstacle']}" if status["obstacle"] else ""

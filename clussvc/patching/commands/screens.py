@@ -17,19 +17,22 @@ if TYPE_CHECKING:
     from clussvc.patching.results import PatchedNode, PatchMove, PatchReport, PatchStatus, PlannedNode
 
 PENDING_SHOWN_MAX: Final = 30
+GROUPS_SHOWN_MAX: Final = 30
 
 
 def preview(session: Session, planned: OperationPreview) -> Screen:
     """Show what a run would do."""
     details = planned["details"]
     rows: list[PlannedNode] = details["nodes"]
-    cells = [(row["node"], _pending_count(row), _moves(row["moves"]), ", ".join(row["stops"]) or "-") for row in rows]
+    cells = [(row["node"], _pending_count(row), _planned_moves(row), ", ".join(row["stops"]) or "-") for row in rows]
     lines = [f"The nodes would be patched in this order (reboot: {details['reboot']}):"]
     lines += terminal.table(("NODE", "UPDATES", "MOVES", "STOPS"), cells, session.paint)
     for row in rows:
-        if pending := row["host"].get("pending"):
+        pending = row["host"].get("pending")
+        if pending:
             lines.append(f"{row['node']} would update: {abbreviated(pending, PENDING_SHOWN_MAX)}")
-        if reason := row["host"].get("reboot_reason"):
+        reason = row["host"].get("reboot_reason")
+        if reason:
             lines.append(f"{row['node']} already needs a reboot, because {reason}.")
     if any(row["host"].get("pending") is not None for row in rows):
         lines.append("The package lists were not refreshed. A node that turns out to be up to date is not drained.")
@@ -56,6 +59,8 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
             details.append(f"{row['node']} changed: {changed}")
         details += [f"{row['node']}: {note}" for note in row["notes"]]
     details += _final_nodes(run["groups"], "ended up")
+    if run.get("shortened"):
+        details.append("This report is shortened: it does not list every package, move and group.")
     if run["output"]:
         details += ["Last output:", textwrap.indent(run["output"], "  ")]
     if with_error:
@@ -66,7 +71,9 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
 def status(session: Session, patching: PatchStatus) -> str:
     """Show the settings, the next window and the latest run."""
     settings = patching["settings"] | {"PatchCommand": patching["settings"]["PatchCommand"] or "(apt or dnf)"}
-    window, due, run = patching["next_window"], patching["due_window"], patching["last_run"]
+    window = patching["next_window"]
+    due = patching["due_window"]
+    run = patching["last_run"]
     facts = [
         *settings.items(),
         ("Waiting to start", due and f"the run of {due['start']}, until {due['end']}"),
@@ -95,10 +102,14 @@ def _pending_count(row: PlannedNode) -> str:
     return "unknown" if pending is None else str(len(pending))
 
 
+def _planned_moves(row: PlannedNode) -> str:
+    return _moves(row["moves"]) if row.get("simulated", True) else "unknown"
+
+
 def _moves(moves: Sequence[PatchMove]) -> str:
-    return ", ".join(f"{move['group']} to {move['target']}" for move in moves) or "-"
+    return abbreviated([f"{move['group']} to {move['target']}" for move in moves], GROUPS_SHOWN_MAX) or "-"
 
 
 def _final_nodes(groups: Mapping[str, str], verb: str) -> list[str]:
-    places = ", ".join(f"{group} on {node}" for group, node in groups.items())
+    places = abbreviated([f"{group} on {node}" for group, node in groups.items()], GROUPS_SHOWN_MAX)
     return [f"The moved groups {verb} here: {places}."] if places else []

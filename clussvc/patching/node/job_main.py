@@ -13,14 +13,17 @@ import select
 import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final, assert_never
 
 from clussvc.linux.files import replace_file
 from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
+from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
+from clussvc.patching.values.jobs import Action, JobPhase, JobRequest, JobState, without_nulls
 from clussvc.service.priority import reset_priority
 
 LOG_BYTES_MAX: Final = 1 << 20
@@ -36,23 +39,37 @@ class JobFailed(Exception):
 class Job:
     """One job, which saves its state after every change."""
 
-    def __init__(self, path: Path, request: Mapping[str, Any]) -> None:
-        self._path, self._request = path, request
-        self._manager = packages.find_manager() if request["service_unit"] else None
-        self._state: dict[str, Any] = {}
+    def __init__(self, path: Path, request: JobRequest) -> None:
+        self._path = path
+        self._request = request
+        self._manager = packages.find_manager() if request.service_unit else None
+        self._state = JobState(service=request.service, unit=request.unit)
 
     def run(self) -> None:
         """Do the work. The state file is on disk before anything happens, so no crash or reboot repeats the job."""
-        process = [os.getpid(), started_at(os.getpid())]
-        identity = {name: self._request[name] for name in ("service", "unit")}
-        self._save(state="running", began=False, process=process, boot=boot_id(), **identity)
-        actions = {"check": self._check, "update": self._update, "reboot": self._reboot, "restart": self._restart}
+        process = (os.getpid(), started_at(os.getpid()))
+        self._save(replace(self._state, state=JobPhase.RUNNING, process=process, boot=boot_id()))
         try:
-            actions.get(self._request["action"], self._run_command)()
+            self._perform(self._request.action)
         except (JobFailed, OSError) as error:
-            self._save(state="failed", error=str(error), progress="")
+            self._save(replace(self._state, state=JobPhase.FAILED, error=str(error), progress=""))
         else:
-            self._save(state="succeeded", progress="")
+            self._save(replace(self._state, state=JobPhase.SUCCEEDED, progress=""))
+
+    def _perform(self, action: Action) -> None:
+        match action:
+            case Action.CHECK:
+                self._check()
+            case Action.UPDATE:
+                self._update()
+            case Action.REBOOT:
+                self._reboot()
+            case Action.RESTART:
+                self._restart()
+            case Action.BEFORE | Action.AFTER:
+                self._run_command()
+            case _:
+                assert_never(action)
 
     def _check(self) -> None:
         manager = self._require_manager()
@@ -62,24 +79,27 @@ class Job:
         if pending != []:
             self._await_lock()
             self._execute(manager.download, f"{manager.name} could not download the updates, and")
-        self._save(pending=1 if pending is None else len(pending), reboot_reason=self._reboot_reason())
+        count = 1 if pending is None else len(pending)
+        self._save(replace(self._state, pending=count, reboot_reason=self._reboot_reason()))
 
     def _update(self) -> None:
-        manager = self._manager if self._request["command"] else self._require_manager()
+        manager = self._manager if self._request.command else self._require_manager()
         self._await_lock()
         before = manager.installed() if manager else {}
-        units = host.running_units() if self._request["service_unit"] else set()
+        units = host.running_units() if self._request.service_unit else set()
         try:
-            if manager is None or self._request["command"]:
+            if manager is None or self._request.command:
                 self._run_command()
             else:
                 self._execute(manager.upgrade, manager.name)
         finally:
             changed = packages.changed_packages(before, manager.installed() if manager else {})
             self._log("".join(f"{line}\n" for line in changed).encode(), suffix=".packages")
-            self._save(packages=changed[:PACKAGES_REPORTED_MAX], package_count=len(changed))
+            self._save(
+                replace(self._state, packages=tuple(changed[:PACKAGES_REPORTED_MAX]), package_count=len(changed))
+            )
         started = sorted(host.running_units() - units) if units else []
-        self._save(started_units=started[:10], reboot_reason=self._reboot_reason())
+        self._save(replace(self._state, started_units=tuple(started[:10]), reboot_reason=self._reboot_reason()))
 
     def _reboot(self) -> None:
         self._require_machine()
@@ -88,13 +108,13 @@ class Job:
 
     def _restart(self) -> None:
         self._require_machine()
-        self._execute(("systemctl", "restart", "--", self._request["service_unit"]), "'systemctl restart'")
+        self._execute(("systemctl", "restart", "--", self._request.service_unit), "'systemctl restart'")
 
     def _run_command(self) -> None:
-        self._execute(("/bin/sh", "-c", self._request["command"]), "the command")
+        self._execute(("/bin/sh", "-c", self._request.command), "the command")
 
     def _require_machine(self) -> None:
-        if not self._request["service_unit"]:
+        if not self._request.service_unit:
             raise JobFailed("the cluster service does not run as a systemd service of its own machine")
 
     def _require_manager(self) -> packages.PackageManager:
@@ -104,22 +124,26 @@ class Job:
         return self._manager
 
     def _reboot_reason(self) -> str:
-        return packages.reboot_reason(self._manager, self._request["booted_s"]) if self._request["service_unit"] else ""
+        return packages.reboot_reason(self._manager, self._request.booted_s) if self._request.service_unit else ""
 
     def _await_lock(self) -> None:
-        limit_s = self._request["lock_timeout_s"]
+        limit_s = self._request.lock_timeout_s
         until_s = time.monotonic() + limit_s
-        while self._manager and (holder := self._manager.lock_holder()):
+        while self._manager:
+            holder = self._manager.lock_holder()
+            if not holder:
+                return
             if time.monotonic() >= until_s:
                 raise JobFailed(f"{self._manager.name} is still locked by {holder} after {limit_s} s")
-            if not self._state.get("progress"):
-                self._save(progress=f"Waiting up to {limit_s} s for {holder}, which has locked {self._manager.name}.")
+            if not self._state.progress:
+                sentence = f"Waiting up to {limit_s} s for {holder}, which has locked {self._manager.name}."
+                self._save(replace(self._state, progress=sentence))
             time.sleep(POLL_INTERVAL_S)
 
     def _execute(self, argv: Sequence[str], title: str, *, may_be_killed: bool = False) -> None:
         """Run a program without input or a terminal, so that a question fails instead of waiting."""
-        self._save(began=True, progress="")
-        environment = os.environ | host.ENVIRONMENT | self._request["environment"]
+        self._save(replace(self._state, began=True, progress=""))
+        environment = os.environ | host.ENVIRONMENT | self._request.environment
         with subprocess.Popen(
             argv,
             stdin=subprocess.DEVNULL,
@@ -156,9 +180,9 @@ class Job:
             with log.open("ab") as file:
                 file.write(chunk)
 
-    def _save(self, **values: Any) -> None:
-        self._state |= values
-        replace_file(self._path, json.dumps(self._state).encode(), mode=0o600, durable=True)
+    def _save(self, state: JobState) -> None:
+        self._state = state
+        replace_file(self._path, json.dumps(without_nulls(to_json(state))).encode(), mode=0o600, durable=True)
 
 
 def main() -> None:
@@ -171,7 +195,7 @@ def main() -> None:
         if not path.exists():
             request = json.loads(path.with_suffix(".request").read_text())
             path.with_suffix(".request").unlink()
-            Job(path, request).run()
+            Job(path, from_json(JobRequest, request)).run()
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,8 +25,21 @@ from clussvc.model.operations import Operation
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.text import sanitize
 from clussvc.operations.arguments import unpack
+from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
-from clussvc.patching.values.runs import ACTIONS, patch_runs
+from clussvc.patching.values.jobs import (
+    Action,
+    HostFacts,
+    HostQuestion,
+    JobPhase,
+    JobQuestion,
+    JobRequest,
+    JobState,
+    JobStatus,
+    unit_name,
+    without_nulls,
+)
+from clussvc.patching.values.runs import patch_runs
 from clussvc.patching.values.settings import patch_settings
 from clussvc.ports import ClusterAccess
 from clussvc.service.queries.node_query import machine_up_ms
@@ -45,60 +59,86 @@ Payload = Mapping[str, Any]
 def answer_patch(access: ClusterAccess, directory: Path, question: Payload) -> Payload:
     """Answer the query. ``directory`` has the files of the jobs."""
     if "action" not in question:
-        return _facts(question)
-    access.wait_for_index(question["index"], 2_000)
-    runs = [run for run in patch_runs(access.config()) if run.number == question["operation"] and not run.ended]
-    if not runs or question["action"] not in ACTIONS:
-        return {"silent": "it does not know this patch run yet"}
+        return to_json(_facts(from_json(HostQuestion, question)))
+    try:
+        job = from_json(JobQuestion, question)
+    except ValueError:
+        status = JobStatus(silent="its release does not know this job")
+    else:
+        status = _job(access, directory, job)
+    return without_nulls(to_json(status))
+
+
+def _job(access: ClusterAccess, directory: Path, question: JobQuestion) -> JobStatus:
+    access.wait_for_index(question.index, 2_000)
+    run = next((run for run in patch_runs(access.config()) if run.number == question.operation), None)
+    if run is None or run.ended:
+        return JobStatus(silent="it does not know this patch run yet")
     # The time makes the name unique even if a restored cluster uses the number again.
-    path = directory / f"{runs[0].started_ms}-{runs[0].number}" / f"{question['action']}.json"
+    path = directory / f"{run.started_ms}-{run.number}" / f"{question.action.value}.json"
     with _STARTING:
-        obstacle = "" if path.exists() else _start(access, runs[0], path)
-    state = _state_of(path) if path.exists() else {"state": "waiting", "progress": obstacle}
-    has_rebooted = state.get("boot", boot_id()) != boot_id()
-    output = _last_output(path.with_suffix(".log"))
-    texts = {"output": output, "error": state.get("error", ""), "progress": state.get("progress", "")}
-    release = releases() if path.stem == "update" and state["state"] == "succeeded" and state["unit"] else None
-    return {
-        **state,
-        **{name: sanitize(access.redactor().redact(text)) for name, text in texts.items()},
-        "log": str(path.with_suffix(".log")),
-        "rebooted": has_rebooted,
-        "restarted": has_rebooted or state.get("service", _own_process()) != _own_process(),
-        "is_member": access.view().phase is NodePhase.MEMBER,
-        "is_outdated": release is not None and release["runs"] != release["installed"],
-    }
+        obstacle = "" if path.exists() else _start(access, run, path)
+    job = _state_of(path) if path.exists() else JobState(progress=obstacle)
+    has_rebooted = job.boot not in (None, boot_id())
+    has_updated = question.action is Action.UPDATE and job.state is JobPhase.SUCCEEDED
+    log = path.with_suffix(".log")
+    redact = access.redactor().redact
+    return replace(
+        JobStatus(**vars(job)),
+        output=sanitize(redact(_last_output(log))),
+        error=sanitize(redact(job.error)),
+        progress=sanitize(redact(job.progress)),
+        log=str(log),
+        rebooted=has_rebooted,
+        restarted=has_rebooted or job.service not in (None, _own_process()),
+        is_member=access.view().phase is NodePhase.MEMBER,
+        is_outdated=has_updated and bool(job.unit) and _is_outdated(),
+    )
 
 
-def _facts(question: Payload) -> Payload:
+def _is_outdated() -> bool:
+    release = releases()
+    return release["runs"] != release["installed"]
+
+
+def _facts(question: HostQuestion) -> HostFacts:
     unit = host.service_unit()
-    manager = packages.find_manager() if unit else None
-    return {
-        "unmanaged": "" if unit else _UNMANAGED,
-        "manager": manager.name if manager else "",
-        "starts_at_boot": bool(unit) and host.starts_at_boot(unit),
-        "pending": manager.pending(PENDING_TIMEOUT_S) if manager and question["pending"] else None,
-        "reboot_reason": packages.reboot_reason(manager, _booted_s()) if unit and question.get("details") else "",
-        "enabled_units": [*filter(host.starts_at_boot, question.get("units", ()))] if unit else [],
-    }
+    if not unit:
+        return HostFacts(unmanaged=_UNMANAGED)
+    manager = packages.find_manager()
+    return HostFacts(
+        manager=manager.name if manager else "",
+        starts_at_boot=host.starts_at_boot(unit),
+        pending=manager.pending(PENDING_TIMEOUT_S) if manager and question.pending else None,
+        reboot_reason=packages.reboot_reason(manager, _booted_s()) if question.details else "",
+        enabled_units=tuple(filter(host.starts_at_boot, question.units)),
+    )
 
 
 def _booted_s() -> float:
     return time.time() - machine_up_ms() / 1_000
 
 
-def _own_process() -> list[int | None]:
-    return [os.getpid(), started_at(os.getpid())]
+def _own_process() -> tuple[int, int | None]:
+    return os.getpid(), started_at(os.getpid())
 
 
-def _state_of(path: Path) -> dict[str, Any]:
-    state: dict[str, Any] = json.loads(path.read_text())
-    pid, started = state["process"]
-    if state["state"] != "running" or (state["boot"] == boot_id() and started_at(pid) == started):
-        return state
-    latest: dict[str, Any] = json.loads(path.read_text())  # It may have finished since the first reading.
-    if latest["state"] == "running":
-        latest["state"] = "interrupted"
+def _pid_of(job: JobState) -> int:
+    assert job.process is not None
+    assert job.process[0] is not None
+    return job.process[0]
+
+
+def _state_of(path: Path) -> JobState:
+    job = from_json(JobState, json.loads(path.read_text()))
+    if job.state is not JobPhase.RUNNING:
+        return job
+    pid = _pid_of(job)
+    if job.boot == boot_id() and job.process == (pid, started_at(pid)):
+        return job
+    latest = from_json(JobState, json.loads(path.read_text()))  # It may have finished since the first reading.
+    if latest.state is JobPhase.RUNNING:
+        return replace(latest, state=JobPhase.INTERRUPTED)
     return latest
 
 
@@ -106,44 +146,47 @@ def _start(access: ClusterAccess, run: Operation, path: Path) -> str:
     """Start the job. Return a sentence if it has to wait. A second process for the same job exits by itself."""
     directory = path.parent.parent
     for other in directory.glob("*/*.json"):
-        state = _state_of(other)
-        if state["state"] == "running":
-            where = state["unit"] or f"process {state['process'][0]}"
+        job = _state_of(other)
+        if job.state is JobPhase.RUNNING:
+            where = job.unit or f"process {_pid_of(job)}"
             return f"Waiting for an earlier job that is still running ({where})."
     directory.mkdir(mode=0o700, exist_ok=True)
     _remove_old_runs(directory)
     path.parent.mkdir(exist_ok=True)
     request = _request(access, run, path)
-    replace_file(path.with_suffix(".request"), json.dumps(request).encode(), mode=0o600)
-    problem = _launch(path, request["unit"])
+    replace_file(path.with_suffix(".request"), json.dumps(to_json(request)).encode(), mode=0o600)
+    problem = _launch(path, request.unit)
     until_s = time.monotonic() + START_WAIT_S
     while not problem and not path.exists() and time.monotonic() < until_s:
         time.sleep(0.05)
     return problem
 
 
-def _request(access: ClusterAccess, run: Operation, path: Path) -> dict[str, Any]:
-    config, action, service_unit = access.config(), path.stem, host.service_unit()
+def _request(access: ClusterAccess, run: Operation, path: Path) -> JobRequest:
+    config = access.config()
+    action = Action(path.stem)
+    service_unit = host.service_unit()
     settings = patch_settings(config, unpack(run.packed_arguments).get("settings", {}))
     reboot = path.with_name("reboot.json")
     environment = {
         "CLUSSVC_CLUSTER": config.name,
         "CLUSSVC_NODE": config.node_name(access.node_id()),
         "CLUSSVC_PATCH_OPERATION": str(run.number),
-        "CLUSSVC_PATCH_STEP": action,
-        "CLUSSVC_PATCH_REBOOTED": str(int(reboot.exists() and _state_of(reboot)["boot"] != boot_id())),
+        "CLUSSVC_PATCH_STEP": action.value,
+        "CLUSSVC_PATCH_REBOOTED": str(int(reboot.exists() and _state_of(reboot).boot != boot_id())),
         "CLUSSVC_PATCH_PACKAGES": str(path.with_name("update.packages")),
     }
-    return {
-        "action": action,
-        "command": {"before": settings.before, "update": settings.command, "after": settings.after}.get(action, ""),
-        "environment": environment,
-        "lock_timeout_s": settings.lock_timeout_s,
-        "booted_s": _booted_s(),
-        "service": _own_process(),
-        "service_unit": service_unit,
-        "unit": f"clussvc-patch-{run.number}-{action}" if service_unit else "",
-    }
+    commands = {Action.BEFORE: settings.before, Action.UPDATE: settings.command, Action.AFTER: settings.after}
+    return JobRequest(
+        action=action,
+        command=commands.get(action, ""),
+        environment=environment,
+        lock_timeout_s=settings.lock_timeout_s,
+        booted_s=_booted_s(),
+        service=_own_process(),
+        service_unit=service_unit,
+        unit=unit_name(run.number, action) if service_unit else "",
+    )
 
 
 def _launch(path: Path, unit: str) -> str:

@@ -162,7 +162,8 @@ def reboot_reason(manager: PackageManager | None, booted_s: float, root: Path = 
     """
     if any(kernel.lstat().st_ctime > booted_s for kernel in root.glob("boot/vmlinu[xz]-*")):
         return "a kernel was installed"
-    if updated := manager.updated_since(booted_s) if manager else []:
+    updated = manager.updated_since(booted_s) if manager else []
+    if updated:
         return f"{', '.join(updated[:5])} {'were' if updated[1:] else 'was'} updated"
     return "/run/reboot-required exists" if (root / "run/reboot-required").exists() else ""
 

@@ -2,106 +2,123 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from dataclasses import replace
+from typing import Final
 
 from clussvc import api
 from clussvc.compat.win32 import Win32
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Failed
-from clussvc.operations.run import Run
+from clussvc.operations.typed_state import from_json
 from clussvc.patching.operations import report
-
-if TYPE_CHECKING:
-    from clussvc.patching.results import PatchJob
+from clussvc.patching.operations.patch_run import PatchRun
+from clussvc.patching.values.jobs import Action, JobPhase, JobStatus
 
 POLL_INTERVAL_S: Final = 0.5
 LAST_OUTPUT_LENGTH: Final = 300
 _FAILED_PACKAGES: Final = ("Errors were encountered while processing:", "Failed:")
-_TITLES: Final = {
-    "check": "check for updates",
-    "before": "pre-update hook",
-    "update": "update",
-    "reboot": "reboot",
-    "restart": "restart of the cluster service",
-    "after": "post-update hook",
-}
 
 
-def run_job(run: Run, node: str, action: str) -> PatchJob:
-    """Start the job unless it has been started, and return it once it has succeeded. Raises Failed.
+def run_job(patch: PatchRun, action: Action, announcement: str) -> JobStatus:
+    """Start the job unless it has been started, and return it once it has succeeded. Raises Failed."""
+    limit = units.exact(_limit_s(patch, action), "s")
+    awaited = "the node to rejoin" if action.stops_service else "it to finish"
+    sentence = f"{announcement}. Waiting up to {limit} for {awaited}..."
+    patch.progress(sentence)
+    patch.save_turn(replace(patch.turn, job=action))
+    if action is Action.REBOOT:
+        report.save_row(patch, replace(report.row_of(patch), reboot_started=True))
+    job = _await_end(patch, action, sentence)
+    has_succeeded = _has_returned(job, action) or job.state is JobPhase.SUCCEEDED
 
-    The state's ``job`` names a job whose outcome is unknown, or that has failed and may have damaged the node.
-    """
-    run.save(job=action)
-    if action == "reboot":
-        report.record(run, node, reboot_started=True)
-    job = _await_end(run, node, action)
-    has_succeeded = _has_returned(job, action) or job["state"] == "succeeded"
-    if "packages" in job:
-        report.record(run, node, packages=job["packages"], package_count=job["package_count"])
-    if has_succeeded and action == "reboot":
-        report.record(run, node, rebooted=True)
-    is_harmless = job["state"] == "failed" and (action in ("check", "before") or not job["began"])
+    row = report.row_of(patch)
+    if job.packages is not None:
+        row = replace(row, packages=job.packages, package_count=job.package_count)
+    if action is Action.REBOOT:
+        row = replace(row, rebooted=has_succeeded, reboot_started=has_succeeded)
+    report.save_row(patch, row)
+
     if has_succeeded:
-        run.save(job="", done=sorted({*run.state["done"], action}))
+        done = tuple(dict.fromkeys([*patch.turn.done, action]))
+        patch.save_turn(replace(patch.turn, job=None, done=done))
         return job
-    if action == "reboot" and job["state"] == "failed":
-        report.record(run, node, reboot_started=False)
-    if is_harmless:
-        run.save(job="")
-    problem = job.get("error") or ("the machine rebooted" if job["rebooted"] else "its process was killed")
-    raise _failure(run, job, f"The {_TITLES[action]} failed on {node}: {problem}.", Win32.INSTALL_FAILURE)
+    is_harmless = action in (Action.CHECK, Action.BEFORE) or not job.began
+    if job.state is JobPhase.FAILED and is_harmless:
+        patch.save_turn(replace(patch.turn, job=None))
+    cause = job.error or ("the machine rebooted" if job.rebooted else "its process was killed")
+    raise _failure(patch, job, f"The {action.title} failed on {patch.node}: {cause}.", Win32.INSTALL_FAILURE)
 
 
-def _await_end(run: Run, node: str, action: str) -> PatchJob:
-    limits, is_ending = run.state["limits"], run.current().progress.error is not None
-    limit_s = limits["reboot_timeout_s" if action in ("reboot", "restart") else "update_timeout_s"]
-    began_s = answered_s = run.now_s()
+def run_update(patch: PatchRun) -> None:
+    """Run the update unless it has been started, and record its result."""
+    job = run_job(patch, Action.UPDATE, "Updating")
+    started = job.started_units
+    if started:
+        note = (
+            f"The update started {', '.join(started)} outside the cluster. Such a unit can take the port or the data "
+            "of a clustered server. Unless the machine needs it, run there: "
+            f"systemctl disable --now {' '.join(started)}"
+        )
+        report.add_note(patch, note)
+    patch.save_turn(replace(patch.turn, doubtful=False, reboot_reason=job.reboot_reason, outdated=job.is_outdated))
+
+
+def _limit_s(patch: PatchRun, action: Action) -> int:
+    return patch.limits.reboot_timeout_s if action.stops_service else patch.limits.update_timeout_s
+
+
+def _await_end(patch: PatchRun, action: Action, sentence: str) -> JobStatus:
+    run = patch.run
+    is_ending = run.current().progress.error is not None
+    limit_s = _limit_s(patch, action)
+    began_s = run.now_s()
+    answered_s = began_s
     while True:
-        job = run.call(api.patch.job(node, action))
-        if "silent" not in job:
+        job = from_json(JobStatus, run.call(api.patch.job(patch.node, action.value)))
+        if job.silent is None:
             answered_s = run.now_s()
             if _has_ended(job, action):
                 return job
         if run.now_s() - began_s >= limit_s:
-            raise _overdue(run, node, action, job, limit_s)
-        if run.now_s() - answered_s >= limits["reboot_timeout_s"]:
-            raise _overdue(run, node, action, job, limits["reboot_timeout_s"])
-        if is_ending and not run.waits_for([node], limit_s):
-            raise Failed(Win32.TIMEOUT, f"The run stopped waiting for the {_TITLES[action]} on {node}.", "patch-failed")
-        if not is_ending and job.get("progress"):
-            run.progress(f"{node}: {job['progress']}")
+            raise _overdue(patch, action, job, limit_s)
+        if run.now_s() - answered_s >= patch.limits.reboot_timeout_s:
+            raise _overdue(patch, action, job, patch.limits.reboot_timeout_s)
+        if not is_ending:
+            patch.progress(job.progress or sentence)
+        elif not run.waits_for([patch.node], limit_s):
+            problem = f"The run stopped waiting for the {action.title} on {patch.node}."
+            raise Failed(Win32.TIMEOUT, problem, "patch-failed")
         run.sleep(POLL_INTERVAL_S)
 
 
-def _has_ended(job: PatchJob, action: str) -> bool:
-    if action in ("reboot", "restart"):
-        return _has_returned(job, action) or (job["state"] == "failed" and not job["restarted"])
-    return job["state"] not in ("waiting", "running")
+def _has_ended(job: JobStatus, action: Action) -> bool:
+    if action.stops_service:
+        return _has_returned(job, action) or (job.state is JobPhase.FAILED and not job.restarted)
+    return job.state not in (JobPhase.WAITING, JobPhase.RUNNING)
 
 
-def _has_returned(job: PatchJob, action: str) -> bool:
-    is_new = {"reboot": job["rebooted"], "restart": job["restarted"]}.get(action, False)
-    return is_new and job["is_member"]
+def _has_returned(job: JobStatus, action: Action) -> bool:
+    if not action.stops_service or not job.is_member:
+        return False
+    return job.rebooted if action is Action.REBOOT else job.restarted
 
 
-def _overdue(run: Run, node: str, action: str, job: PatchJob, limit_s: int) -> Failed:
+def _overdue(patch: PatchRun, action: Action, job: JobStatus, limit_s: int) -> Failed:
+    node = patch.node
     limit = units.exact(limit_s, "s")
-    if action in ("reboot", "restart"):
-        cause = job.get("silent") or ("it has not rejoined" if job["restarted"] else "it has not shut down yet")
-        problem = f"{node} did not return from its {_TITLES[action]} within {limit}: {cause}."
+    if action.stops_service:
+        cause = job.silent or ("it has not rejoined" if job.restarted else "it has not shut down yet")
+        problem = f"{node} did not return from its {action.title} within {limit}: {cause}."
         problem += " Check its console, and that the cluster service starts there."
-    elif "silent" in job:
-        problem = f"{node} was lost during the {_TITLES[action]}: {job['silent']}. Check its console."
-    elif job["state"] == "waiting":
-        problem = f"The {_TITLES[action]} did not start on {node} within {limit}. {job.get('progress', '')}"
+    elif job.silent is not None:
+        problem = f"{node} was lost during the {action.title}: {job.silent}. Check its console."
+    elif job.state is JobPhase.WAITING:
+        problem = f"The {action.title} did not start on {node} within {limit}. {job.progress}"
     else:
-        problem = f"The {_TITLES[action]} on {node} has not finished within {limit}. It was left running."
-        if job["unit"]:
-            problem += (
-                f" Inspect it there with 'systemctl status {job['unit']}'; 'systemctl kill {job['unit']}' ends it."
-            )
-    return _failure(run, job, problem, Win32.TIMEOUT)
+        problem = f"The {action.title} on {node} has not finished within {limit}. It was left running."
+        if job.unit:
+            problem += f" Inspect it there with 'systemctl status {job.unit}'; 'systemctl kill {job.unit}' ends it."
+    return _failure(patch, job, problem, Win32.TIMEOUT)
 
 
 def _ending_of(output: str) -> str:
@@ -111,8 +128,9 @@ def _ending_of(output: str) -> str:
     return " ".join(lines[start:])[-LAST_OUTPUT_LENGTH:]
 
 
-def _failure(run: Run, job: PatchJob, problem: str, status: int) -> Failed:
-    if output := job.get("output", "").strip():
-        report.record_output(run, output)
-        problem += f" Its last output was {_ending_of(output)!r}; the rest is in {job['log']} on that node."
+def _failure(patch: PatchRun, job: JobStatus, problem: str, status: int) -> Failed:
+    output = job.output.strip()
+    if output:
+        report.save(patch, replace(report.load(patch), output=output))
+        problem += f" Its last output was {_ending_of(output)!r}; the rest is in {job.log} on that node."
     return Failed(status, problem, "patch-failed")

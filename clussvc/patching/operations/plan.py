@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from clussvc import api
@@ -12,11 +13,22 @@ from clussvc.model.operations import WHOLE_CLUSTER
 from clussvc.model.reports import needs_level
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Plan, Planner
-from clussvc.patching.operations import steps
+from clussvc.operations.typed_state import from_json
+from clussvc.patching.operations import steps, stored_state
+from clussvc.patching.operations.state import Limits, PatchState, RebootPolicy, obstacle_key
+from clussvc.patching.values.jobs import HostFacts
+from clussvc.patching.values.sentences import joined, listed
 from clussvc.patching.values.settings import PATCH_LEVEL
 
 if TYPE_CHECKING:
-    from clussvc.patching.results import PatchLimits, PatchOutlook, PlannedNode
+    from clussvc.patching.results import PlannedNode
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Host(HostFacts):
+    """The facts about a machine, or why there are none."""
+
+    silent: str | None = None
 
 
 def plan_run(cluster: Planner, nodes: list[str] | None = None) -> Plan:
@@ -36,23 +48,32 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
     cluster.lock(WHOLE_CLUSTER, cluster.call(api.cluster.version())["cluster"])
     outlook = cluster.call(api.patch.outlook(settings, nodes, cluster.is_preview))
     rows = outlook["nodes"]
+    limits = from_json(Limits, outlook["limits"])
     for row in rows:
-        _require_able(row, outlook["limits"], if_down)
+        _require_able(row, limits, if_down)
     # Until a node that is left over from an earlier run is back, the others would only seem indispensable.
     judged = [row for row in rows if row["left_over"]] or rows
     risks = _risks(judged)
     if risks and not force and not cluster.is_preview:
-        raise Failed(Win32.INVALID_STATE, f"{' '.join(risks)} Nothing was changed.", "cannot-spare-node")
+        raise Failed(Win32.INVALID_STATE, f"{joined(risks)} Nothing was changed.", "cannot-spare-node")
     order = [row["node"] for row in rows]
-    accepted = {steps.key_of(obstacle) for row in judged for obstacle in row["obstacles"]} if force else set()
-    trials = {"patched": {}, "excused": outlook["not_online"], "retry": outlook["failed_before"]}
+    obstacles = {obstacle_key(obstacle["code"], obstacle["group"]) for row in judged for obstacle in row["obstacles"]}
+    state = PatchState(
+        order=tuple(order),
+        limits=limits,
+        accepted=tuple(sorted(obstacles)) if force else (),
+        excused=tuple(outlook["not_online"]),
+        retry=tuple((group, node) for group, node in outlook["failed_before"]),
+    )
+    subject = ", ".join(order) if len(order) <= 5 else f"{len(order)} nodes"
+    turns = [(step, node) for node in order for step in steps.OF_EACH_NODE]
     return Plan(
-        description=f"patching of {', '.join(order) if len(order) <= 5 else f'{len(order)} nodes'}",
-        steps=[*((step, node) for node in order for step in steps.OF_EACH_NODE), (steps.confirm_groups, None)],
-        state={"order": order, "limits": outlook["limits"], "accepted": sorted(accepted), **trials},
+        description=f"patching of {subject}",
+        steps=[*turns, (steps.confirm_groups, None)],
+        state=stored_state.encode(state, {}),
         risks=risks,
-        warnings=[*_warnings(outlook)],
-        details={"nodes": rows, "groups": outlook["groups"], "reboot": outlook["limits"]["reboot"]},
+        warnings=list(_warnings(rows, limits)),
+        details={"nodes": rows, "groups": outlook["groups"], "reboot": limits.reboot.value},
     )
 
 
@@ -64,7 +85,8 @@ def plan_scheduled(cluster: Planner, start_ms: int, end_ms: int, missed: str = "
         raise Failed(Win32.INVALID_STATE, "That window is not due, or has already had its run.", "window-not-due")
     if missed:
         problem = f"The patch window of {window['start']} was missed. {missed}"
-        return Plan(description="scheduled patching", steps=[(steps.miss_window, problem)], state={"order": []})
+        state = stored_state.encode(PatchState(), {})
+        return Plan(description="scheduled patching", steps=[(steps.miss_window, problem)], state=state)
     plan = _plan(cluster, {}, None, force=False, if_down="A scheduled run needs every node.")
     return Plan(description=f"scheduled {plan.description}", steps=plan.steps, state=plan.state)
 
@@ -77,17 +99,18 @@ def require_level(cluster: Cluster) -> None:
         raise Failed(refusal.status, refusal.message, refusal.code)
 
 
-def _require_able(row: PlannedNode, limits: PatchLimits, if_down: str) -> None:
-    node, host = row["node"], row["host"]
-    if "silent" in host or row["state"] not in ("Up", "Paused"):
-        problem = f"{node} cannot be patched: {host.get('silent', 'it is not up')}."
+def _require_able(row: PlannedNode, limits: Limits, if_down: str) -> None:
+    node = row["node"]
+    host = from_json(_Host, row["host"])
+    if host.silent is not None or row["state"] not in ("Up", "Paused"):
+        problem = f"{node} cannot be patched: {host.silent or 'it is not up'}."
         raise Failed(Win32.INVALID_STATE, f"{problem} {if_down}", "node-is-down")
-    if host["unmanaged"] and not (limits["has_command"] and limits["reboot"] == "never"):
-        problem = f"{node} refuses to run apt or dnf and to reboot, because {host['unmanaged']}."
+    if host.unmanaged and not (limits.has_command and limits.reboot is RebootPolicy.NEVER):
+        problem = f"{node} refuses to run apt or dnf and to reboot, because {host.unmanaged}."
         raise Failed(
             Win32.NOT_SUPPORTED, f"{problem} It can only run your own --command, with --reboot never.", "not-supported"
         )
-    if not host["manager"] and not limits["has_command"]:
+    if not host.manager and not limits.has_command:
         raise Failed(
             Win32.NOT_SUPPORTED,
             f"{node} has neither apt nor dnf. Give the update command with --command.",
@@ -103,9 +126,12 @@ def _risks(rows: Sequence[PlannedNode]) -> list[str]:
     return [f"The cluster cannot spare {' or '.join(nodes)}. {text}" for text, nodes in nodes_by_text.items()]
 
 
-def _warnings(outlook: PatchOutlook) -> Iterator[str]:
+def _warnings(rows: Sequence[PlannedNode], limits: Limits) -> Iterator[str]:
+    skipped = [row["node"] for row in rows if not row.get("simulated", True)]
+    if skipped:
+        yield f"There was no time to simulate the drain of {listed(skipped)}. Each node is checked in its turn."
     nodes_by_unit: dict[str, list[str]] = {}
-    for row in outlook["nodes"]:
+    for row in rows:
         for unit in row["host"].get("enabled_units", ()):
             nodes_by_unit.setdefault(unit, []).append(row["node"])
     for unit, nodes in nodes_by_unit.items():
@@ -113,8 +139,8 @@ def _warnings(outlook: PatchOutlook) -> Iterator[str]:
             f"{unit} is enabled on {', '.join(nodes)}, so an update or a reboot starts it outside the cluster. "
             f"Unless those machines need a server of their own, run there: systemctl disable {shlex.quote(unit)}"
         )
-    for row in outlook["nodes"]:
-        if outlook["limits"]["reboot"] != "never" and not row["host"]["starts_at_boot"]:
+    for row in rows:
+        if limits.reboot is not RebootPolicy.NEVER and not row["host"]["starts_at_boot"]:
             yield f"The cluster service on {row['node']} does not start at boot. Run there: systemctl enable clussvc"
         if row["state"] == "Paused" and not row["left_over"]:
             yield f"{row['node']} is paused. It is patched too, and stays paused."

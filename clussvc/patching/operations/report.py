@@ -1,78 +1,105 @@
-"""Keeps the report of a patch run in the operation's result, within the size limit of that."""
+"""Records what a run does in its report, and the moved groups also in its state, because a report may be shortened."""
 
 from __future__ import annotations
 
-import json
-from typing import TYPE_CHECKING, Any, Final, cast
+from collections.abc import Mapping
+from dataclasses import replace
 
-from clussvc.operations.run import Run
-
-if TYPE_CHECKING:
-    from clussvc.patching.results import PatchedNode
-
-ROWS_BYTES_MAX: Final = 10_500
-"""The rest of the result is for the output of a failed job, the final nodes of the groups, and those that failed."""
-OUTPUT_BYTES_MAX: Final = 2_000
-GROUPS_BYTES_MAX: Final = 1_500
+from clussvc.operations.run import RESULT_BYTES_MAX
+from clussvc.patching.operations import moved_groups
+from clussvc.patching.operations.patch_run import PatchRun
+from clussvc.patching.values.stored_report import Move, NodeRow, Outcome, StoredReport, fit_report, read_report
 
 
-def rows_of(run: Run) -> list[PatchedNode]:
-    """Return a row for each node of the run."""
-    saved: list[PatchedNode] = json.loads(run.current().progress.result).get("nodes", [])
-    return saved or [*map(_empty_row, run.state["order"])]
+def load(patch: PatchRun) -> StoredReport:
+    """Return the report, with a row for each node of the run."""
+    report = read_report(patch.run.current().progress.result)
+    if not report.nodes:
+        return replace(report, nodes=tuple(NodeRow(node=node) for node in patch.state.order))
+    return report
 
 
-def row_of(run: Run, node: str) -> PatchedNode:
-    """Return the row of a node."""
-    return next(row for row in rows_of(run) if row["node"] == node)
+def save(patch: PatchRun, report: StoredReport) -> None:
+    """Store the report, shortened if necessary."""
+    _adopt_moves(patch, load(patch))
+    patch.run.set_result(**fit_report(report, RESULT_BYTES_MAX))
 
 
-def record(run: Run, node: str, **values: Any) -> None:
-    """Set values in the row of a node."""
-    rows = [{**row, **values} if row["node"] == node else {**row} for row in rows_of(run)]
-    lists = [cast("list[object]", row[name]) for row in rows for name in ("packages", "moves", "notes")]
-    while _size(rows) > ROWS_BYTES_MAX and any(lists):
-        longest = max(lists, key=_size)
-        del longest[len(longest) * 9 // 10 :]
-    run.set_result(nodes=rows)
+def row_of(patch: PatchRun, node: str = "") -> NodeRow:
+    """Return the row of a node, by default of the current one."""
+    return next(row for row in load(patch).nodes if row.node == (node or patch.node))
 
 
-def add_note(run: Run, node: str, note: str) -> None:
+def save_row(patch: PatchRun, changed: NodeRow) -> None:
+    """Replace the row of a node."""
+    report = load(patch)
+    rows = tuple(changed if row.node == changed.node else row for row in report.nodes)
+    if rows != report.nodes:
+        save(patch, replace(report, nodes=rows))
+
+
+def add_note(patch: PatchRun, note: str, node: str = "") -> None:
     """Add a sentence to the row of a node, once."""
-    notes = row_of(run, node)["notes"]
-    if note not in notes:
-        record(run, node, notes=[*notes, note])
+    row = row_of(patch, node)
+    note = patch.run.clean(note)  # Secrets cannot be removed from it once it is compressed.
+    if note not in row.notes:
+        save_row(patch, replace(row, notes=(*row.notes, note)))
 
 
-def record_output(run: Run, output: str) -> None:
-    """Keep the end of a failed job's output."""
-    while _size(output) > OUTPUT_BYTES_MAX:
-        output = output[len(output) // 10 :]
-    run.set_result(output=output)
+def note_pending_reboot(patch: PatchRun, reason: str) -> None:
+    """Record why the current node still needs a reboot, if it does."""
+    if reason:
+        add_note(patch, f"It still needs a reboot, because {reason}.")
 
 
-def record_groups(run: Run, owners: dict[str, str]) -> None:
+def record_outcome(patch: PatchRun, outcome: Outcome) -> None:
+    """Record the end of the current turn."""
+    duration_ms = patch.node_state().at_ms - patch.turn.began_ms
+    save_row(patch, replace(row_of(patch), outcome=outcome, duration_s=max(0, round(duration_ms / 1_000))))
+
+
+def record_moves(patch: PatchRun, sources: Mapping[str, str]) -> list[Move]:
+    """Record the groups that have left these nodes in the current turn, and return their moves."""
+    owners = patch.node_state().owners
+    moves = [Move(group, source, owners.get(group, source)) for group, source in sources.items()]
+    moves = [move for move in moves if move.target != move.source]
+    if not moves:
+        return []
+    _remember_moved(patch, {move.group for move in moves})
+    row = row_of(patch)
+    repeated = {(move.group, move.source) for move in moves}
+    earlier = [move for move in row.moves if (move.group, move.source) not in repeated]
+    save_row(patch, replace(row, moves=(*earlier, *moves)))
+    return moves
+
+
+def moved_names(patch: PatchRun) -> set[str] | None:
+    """Return all groups that the run has moved, or None if any may have."""
+    _adopt_moves(patch, load(patch))
+    return patch.state.moved.names(patch.groups())
+
+
+def record_groups(patch: PatchRun) -> None:
     """Record where the groups that have moved are now."""
-    moved = {move["group"] for row in rows_of(run) for move in row["moves"]}
-    groups = {group: node for group, node in owners.items() if group in moved}
-    while _size(groups) > GROUPS_BYTES_MAX:
-        groups.popitem()
-    run.set_result(groups=groups)
+    report = load(patch)
+    moved = moved_names(patch) or _listed_groups(report)
+    groups = {group: node for group, node in patch.node_state().owners.items() if group in moved}
+    save(patch, replace(report, groups=groups))
 
 
-def _size(value: object) -> int:
-    return len(json.dumps(value))
+def _listed_groups(report: StoredReport) -> set[str]:
+    return {move.group for row in report.nodes for move in row.moves}
 
 
-def _empty_row(node: str) -> PatchedNode:
-    return {
-        "node": node,
-        "outcome": "not started",
-        "package_count": 0,
-        "packages": [],
-        "rebooted": False,
-        "reboot_started": False,
-        "duration_s": 0,
-        "moves": [],
-        "notes": [],
-    }
+def _remember_moved(patch: PatchRun, names: set[str]) -> None:
+    patch.save(replace(patch.state, moved=patch.state.moved.including(names, patch.groups())))
+
+
+def _adopt_moves(patch: PatchRun, report: StoredReport) -> None:
+    """Add the moves that a coordinator of release 0.4.0 has made to the state. It keeps them only in the report."""
+    if not report.is_from_old_release:
+        return
+    if report.is_nearly_full:
+        patch.save(replace(patch.state, moved=moved_groups.UNKNOWN))
+    else:
+        _remember_moved(patch, _listed_groups(report))

@@ -33,7 +33,8 @@ def service_obstacles(config: Config, node: Node, unready: Avoided) -> Iterator[
     stay = dict(drain(config, node, unready).stay)
     for group in wanted_groups(config, node):
         name = config.groups[group.instance_of or group.id].name
-        if reason := maintenance_reason(config, group):
+        reason = maintenance_reason(config, group)
+        if reason:
             yield Obstacle(code="maintenance-mode", group=name, text=f"Group {name} must not move: the {reason}.")
         if group.instance_of is not None:
             yield from _instance_obstacles(config, node, group)
@@ -83,7 +84,8 @@ def recovery_problem(config: Config, node: Node, groups: Iterable[Group]) -> str
     """Return why the node or these of its groups do not serve as they should yet, or an empty string."""
     if not node.up or node.stopping:
         return f"{node.name} is not up"
-    if trouble := node.quorum_trouble or node.unfence_failure:
+    trouble = node.quorum_trouble or node.unfence_failure
+    if trouble:
         return f"{node.name} is not healthy: {trouble}"
     instances = {group.id: group for group in groups if group.instance_of is not None}
     for instance in instances.values():
@@ -94,7 +96,8 @@ def recovery_problem(config: Config, node: Node, groups: Iterable[Group]) -> str
             return f"the replica of {instance.name} is not connected to its primary"
     for primary in _primaries(config):
         has_replica = any(replica.group in instances for replica in replicas_of(config, primary))
-        if has_replica and (problem := _sync_problem(config, node, primary)):
+        problem = _sync_problem(config, node, primary) if has_replica else ""
+        if problem:
             return problem
     return ""
 

@@ -33,8 +33,10 @@ def latest_failure_ms(config: Config) -> int:
 def failures_since(config: Config, since_ms: int) -> Iterator[GroupFailure]:
     """Yield the later failures of resources that should be online, except for checks that pass again."""
     for resource in config.resources.values():
+        if not resource.persistent_state or not resource.failures:
+            continue
         is_independent = is_check(config, resource) and not resource.depends_on
-        for failure in resource.failures if resource.persistent_state else ():
+        for failure in resource.failures:
             if failure.last_ms > since_ms and not (is_independent and failure.ran_again):
                 yield GroupFailure(
                     group=config.groups[resource.group].name,

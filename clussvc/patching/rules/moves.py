@@ -31,7 +31,8 @@ def patch_order(config: Config, nodes: Iterable[Node], coordinator: NodeId | Non
     """
     failed = failed_before(config)
     failed_on = {node for _, node in failed}
-    owners = {group.owned for name, _ in failed if (group := config.group_named(name)) and group.instance_of is None}
+    failed_groups = [config.group_named(name) for name, _ in failed]
+    owners = {group.owned for group in failed_groups if group and group.instance_of is None}
 
     def rank(node: Node) -> tuple[int, ...]:
         groups = [group for group in wanted_groups(config, node) if group.instance_of is None]
@@ -80,12 +81,14 @@ def bring_back(config: Config, node: Node, *, hosts: bool) -> WithholdGroups:
 def rehearse(config: Config, order: Sequence[Node], now_ms: int) -> Iterator[tuple[Config, Config]]:
     """Yield for each node the configuration before its turn and after it, which includes any failback."""
     for position, planned in enumerate(order):
-        before, later = config, [node.id for node in order[position + 1 :]]
+        before = config
+        later = [node.id for node in order[position + 1 :]]
         config = _after(config, hand_over(config, config.nodes[planned.id], {}, later).updates, now_ms)
         config = _after(config, stop_rest(config, config.nodes[planned.id], {}, later, ()).updates, now_ms)
         node = config.nodes[planned.id]
         resume = [ResumeNode(node=node.id)] if node.paused_by_patch else []
-        emptied, config = config, _after(config, [bring_back(config, node, hosts=True), *resume], now_ms)
+        emptied = config
+        config = _after(config, [bring_back(config, node, hosts=True), *resume], now_ms)
         yield before, emptied
     yield config, config
 
@@ -98,9 +101,15 @@ def _after(config: Config, updates: Iterable[Update], now_ms: int) -> Config:
 def _moves(config: Config, node: Node, unready: Avoided, later: Collection[NodeId]) -> list[MoveGroup]:
     unpatched = {other: f"{config.node_name(other)} has yet to be patched" for other in later}
     preferring = {group.id: {**unpatched, **unready.get(group.id, {})} for group in config.groups_owned_by(node.id)}
-    placed = {move.group for move in _moves_of(drain(config, node, preferring).update) if move.to is not None}
-    avoid = {group: preferring[group] if group in placed else unready.get(group, {}) for group in preferring}
-    return [replace(move, because=_reason(node)) for move in _moves_of(drain(config, node, avoid).update)]
+    if not preferring:
+        return []
+    moves = _moves_of(drain(config, node, preferring).update)
+    placed = {move.group for move in moves if move.to is not None}
+    unplaced = [key for key in preferring if key not in placed and config.groups[key].move is None]
+    if later and unplaced:
+        avoid = preferring | {group: unready.get(group, {}) for group in unplaced}
+        moves = _moves_of(drain(config, node, avoid).update)
+    return [replace(move, because=_reason(node)) for move in moves]
 
 
 def _moves_of(batch: Batch) -> list[MoveGroup]:

@@ -14,8 +14,6 @@ PATCH_TOPIC: Final = "patch"
 """The node query for facts about a node, and for its jobs."""
 SCHEDULED_KIND: Final = "Patch.run_scheduled"
 KINDS: Final = ("Patch.run", "Patch.run_with", SCHEDULED_KIND)
-ACTIONS: Final = ("check", "before", "update", "reboot", "restart", "after")
-"""The jobs that a run can start on a node, each at most once."""
 
 
 def patch_runs(config: Config) -> list[Operation]:

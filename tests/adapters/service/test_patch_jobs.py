@@ -8,6 +8,7 @@ from clussvc import api
 from clussvc.operations.cluster import Failed
 from clussvc.patching.node import job_main, packages
 from clussvc.patching.node.jobs import answer_patch
+from clussvc.patching.values.jobs import Action, JobRequest
 from clussvc.patching.values.runs import PATCH_TOPIC
 from cluster_cli.lab.lab import eventually
 from tests.operations.harness import World
@@ -44,7 +45,7 @@ def test_a_node_that_shares_its_machine_refuses_the_run(world, settings):
 @pytest.mark.parametrize("action", ["check", "update", "reboot", "restart"])
 def test_so_does_its_job(tmp_path, monkeypatch, action):
     monkeypatch.setattr(job_main.subprocess, "Popen", lambda *args, **_: pytest.fail(f"it ran {args}"))
-    request = {"action": action, "command": "", "service_unit": "", "service": [], "unit": ""}
+    request = JobRequest(action=Action(action))
 
     job_main.Job(tmp_path / "job.json", request).run()
 

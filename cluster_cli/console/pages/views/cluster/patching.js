@@ -73,6 +73,7 @@ function reportCard(run) {
     run.error && notice("bad", run.error),
     run.remedy && notice("warn", run.remedy),
     run.nodes.length > 0 && table(["Node", "Outcome", "Packages", "Rebooted", "Duration", "Moved"], run.nodes.map(line)),
+    run.shortened && h("p.muted", "This report is shortened: it does not list every package, move and group."),
     run.output && h("pre", run.output),
   );
 }

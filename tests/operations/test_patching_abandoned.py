@@ -1,0 +1,57 @@
+"""Patch runs that are abandoned, and so have no clean-up."""
+
+import pytest
+
+from clussvc import api
+from clussvc.global_update.updates import SaveOperation
+from tests.operations.test_patching import Patching, outcomes
+
+
+def abandon(world, is_due):
+    """Start a run, abandon it as soon as its record is due, and return the report."""
+
+    def at_point(driver, is_before):
+        (run,) = world.access.config().operations
+        if not run.ended and is_due(run):
+            progress = run.abandoned("a test", 0).progress
+            assert world.access.execute(SaveOperation(number=1, version=run.version, progress=progress)) is None
+
+    world.finish(world.send(api.patch.run())["number"], at_point)
+    return world.send(api.patch.report())
+
+
+def test_report_and_status_name_what_remains_until_it_is_gone():
+    world = Patching()
+
+    report = abandon(world, lambda run: "NODE3" in world.machines.started("update"))
+
+    assert outcomes(report) == {"NODE2": "patched", "NODE3": "failed", "NODE1": "not started"}
+    stopped = world.send(api.patch.node_state("NODE3"))["withheld"]
+    assert len(stopped) == 2
+    for text in (report["remedy"], world.problems()["operation-incomplete"]["next_step"]):
+        for words in ("clussvc-patch-1-*", *stopped, "cluster node resume NODE3", "cluster patch --nodes NODE3,NODE1"):
+            assert words in text
+
+    world.send(api.node.resume("NODE3"))
+
+    assert set(world.send(api.patch.node_state("NODE3"))["online"]) == set(stopped)
+    assert "stays paused" not in world.send(api.patch.report())["remedy"]
+    assert world.patch(["NODE3", "NODE1"])["status"] == "succeeded"
+    assert "operation-incomplete" not in world.problems()
+
+
+@pytest.mark.suite("simulation")
+def test_the_next_run_succeeds_wherever_one_was_abandoned():
+    whole = Patching()
+    whole.patch()
+    for version in range(1, whole.access.config().operations[0].version):
+        world = Patching()
+
+        report = abandon(world, lambda run, version=version: run.version == version)
+
+        assert report["status"] == "failed"
+        assert "running" not in outcomes(report).values()
+        assert ("stays paused" in report["remedy"]) == ("Paused" in world.states())
+        assert world.patch()["status"] == "succeeded", version
+        assert world.states() == ["Up"] * 3
+        assert {group["state"] for group in world.send(api.group.status()) if group["resources"]} == {"Online"}
