@@ -336,9 +336,9 @@ class _SessionConnection:
 
 def _refuse_changing_job(start: Query[Any]) -> None:
     """End a dry run at a job that would change something."""
-    from clussvc.operations.jobs import only_reads
+    from clussvc.packages.scope import job_only_reads
 
-    if not only_reads(Change(*start).argument("job")):
+    if not job_only_reads(Change(*start).argument("job")):
         raise WhatIfStop
 
 

@@ -41,3 +41,15 @@ def cancel(number: int) -> None:
     """Make a running operation roll back. For a finished one, stop reporting what it has left behind. This also needs
     the role that starts such an operation.
     """
+
+
+@OBJECT.query()
+def leftovers(number: int) -> Sequence[str]:
+    """Return what an operation has left behind, or would leave if it were abandoned now, with the remedies."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def abandon(number: int) -> None:
+    """End a running operation at once, without any rollback or clean-up. Status reports what it leaves behind. If the
+    operation advances at the same moment, this is refused with ``operation-superseded``, and can be repeated.
+    """

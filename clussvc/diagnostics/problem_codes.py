@@ -33,6 +33,7 @@ NODES: Final = {
     "deleted-resource-stopping": "A node is still stopping a deleted resource.",
     "maintenance-mode": "The cluster, a node, a group or a resource is in maintenance mode.",
     "operation-incomplete": "An operation has ended with something neither finished nor reverted.",
+    "operation-stalled": "A running operation has reported no progress for 15 minutes.",
     "patch-window-blocked": "A patch window is open, but its run cannot start.",
 }
 

@@ -15,8 +15,6 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision, in_effect, trimmed
 from clussvc.model.user_input.file_digests import files_by_digest, with_files
 
-_BUSY = 170
-
 
 def pin_values(config: Config, update: PinValues) -> Result:
     """Replace the pinned values of the resources that still exist."""
@@ -49,7 +47,7 @@ def mark_rollout(config: Config, update: MarkRollout) -> Result:
         shared = [host.farm for host in mark.hosts if host.farm in farms]
         if shared and update.mark is not None and mark.operation != update.mark.operation:
             template = "Operation {number} has drained a host of {farm}."
-            return Report.of("farm-busy", _BUSY, template, number=mark.operation, farm=shared[0])
+            return Report.of("farm-busy", Win32.BUSY, template, number=mark.operation, farm=shared[0])
     return Accepted(config=with_groups(config, [replace(group, rollout=update.mark)]))
 
 

@@ -1,14 +1,16 @@
 """Runs a job on a node; see :mod:`clussvc.resources.sdk.jobs`.
 
 In a step, the id of a job that changes something follows from the operation's record. After an interruption, the step
-therefore finds the job again. A step runs such a job, with the same arguments, at most once on each node.
+therefore finds the job again. In each step, undo and clean-up, such a job succeeds at most once for a node and its
+arguments.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from clussvc import api
@@ -16,6 +18,7 @@ from clussvc.api.requests import Plain, Query
 from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.run import Run
+from clussvc.operations.typed_state import StateStore
 
 NODE_RETURN_S: Final = 100.0
 """How long a step waits for a node that it needs."""
@@ -25,6 +28,7 @@ _UNREACHABLE_S: Final = 15.0
 _PAUSE_S: Final = 0.1
 _PAUSE_MAX_S: Final = 1.0
 _BUSY_PAUSE_S: Final = 3.0
+_BUSY_PAUSE_MAX_S: Final = 60.0
 _PROGRESS_INTERVAL_S: Final = 5.0
 _CRASHES_MAX: Final = 3
 
@@ -33,13 +37,41 @@ class JobFailed(Failed):
     """A job has ended with an error. ``error`` is the job's own text, without the node."""
 
     def __init__(self, node: str, error: str, code: str) -> None:
-        super().__init__(1, f"{node}: {error.rstrip('.')}.", code)
+        super().__init__(Win32.INVALID_FUNCTION, f"{node}: {error.rstrip('.')}.", code)
         self.error = error
 
 
-def only_reads(name: str) -> bool:
-    """Return whether a job changes nothing. It then needs no quorum, is not audited, and also runs in a dry run."""
-    return name.replace(":", ".").rpartition(".")[2].startswith(("check", "inspect"))
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Failures:
+    """The failed runs of jobs, after each of which that job needs a new id. Field names are part of the stored format.
+
+    Release 0.4.0 derives all ids from ``failed_jobs``. Both releases agree on the id of the running job of a step
+    unless another job has failed in that step, so either can take the operation over.
+    """
+
+    failed_jobs: int = 0
+    """Their number in the whole operation."""
+    failed_jobs_step: int = 0
+    failed_jobs_by_name: Mapping[str, int] = field(default_factory=dict)
+    """Their number in the step at that position, by the digest of each job."""
+
+    def in_step(self, position: int) -> dict[str, int]:
+        return dict(self.failed_jobs_by_name) if position == self.failed_jobs_step else {}
+
+
+_FAILURES: Final = StateStore(_Failures)
+
+
+def only_reads(name: str, declared: Collection[str] | None = None) -> bool:
+    """Return whether a job changes nothing. It then needs no quorum, is not audited, and also runs in a dry run.
+
+    ``declared`` is ``read_only_jobs`` of its package's manifest. Without that, the first word of the function decides.
+    """
+    job = name.rpartition(":")[2]
+    if declared is not None:
+        return job in declared
+    function = job.rpartition(".")[2]
+    return function.partition("_")[0] in ("check", "inspect")
 
 
 def run_job(cluster: Cluster, resource: str, name: str, *, node: str = "", **arguments: object) -> Any:
@@ -72,7 +104,10 @@ def await_job(
 
     ``requests`` returns the start and the poll for a job id. ``variant`` distinguishes jobs of one step and name.
     """
+    if isinstance(cluster, Run):
+        variant += _action_of(cluster)
     crashes = 0
+    busy_pause_s = _BUSY_PAUSE_S
     while True:
         state = _follow(cluster, node, *requests(job_id_of(cluster, node, name, variant)), show)
         if "error" not in state:
@@ -80,10 +115,11 @@ def await_job(
         failed = JobFailed(node, state["error"], state["code"])
         if not isinstance(cluster, Run):
             raise failed
-        cluster.save(failed_jobs=cluster.state.get("failed_jobs", 0) + 1)
+        _count_failure(cluster, _digest(node, name + variant))
         if failed.code == "job-running":
             cluster.progress(f"Waiting for another job on {node}...")
-            cluster.sleep(_BUSY_PAUSE_S)
+            cluster.sleep(busy_pause_s)
+            busy_pause_s = min(busy_pause_s * 1.1, _BUSY_PAUSE_MAX_S)
         elif failed.code == "job-interrupted" and crashes < _CRASHES_MAX:
             crashes += 1
         else:
@@ -91,12 +127,39 @@ def await_job(
 
 
 def job_id_of(cluster: Cluster, node: str, name: str, variant: str = "") -> str:
-    """Return the id for the next run of a job."""
-    if not isinstance(cluster, Run) or only_reads(name):
+    """Return the id for the next run of a job in the current step, or in the step that has failed."""
+    if not isinstance(cluster, Run) or cluster._job_only_reads(name):
         return cluster.new_id()
-    operation, failed_jobs = cluster.current(), cluster.state.get("failed_jobs", 0)
-    occasion = (operation.request, operation.started_ms, operation.progress.position, failed_jobs, node, name + variant)
-    return hashlib.sha256(repr(occasion).encode()).hexdigest()[:24]
+    operation = cluster.current()
+    position = operation.progress.position
+    failures = _FAILURES.load(cluster)
+    others = failures.in_step(position)
+    others.pop(_digest(node, name + variant), None)
+    attempt = failures.failed_jobs - sum(others.values())
+    return _digest(operation.request, operation.started_ms, position, attempt, node, name + variant)
+
+
+def _action_of(run: Run) -> str:
+    """Return what distinguishes the undos and the clean-up, which all have the position of the failed step."""
+    operation = run.current()
+    if operation.progress.error is None:
+        return ""
+    if operation.pending_undos:
+        return f" in undo {operation.pending_undos[0]}"
+    return " in the clean-up"
+
+
+def _count_failure(run: Run, job: str) -> None:
+    position = run.current().progress.position
+    before = _FAILURES.load(run)
+    by_name = before.in_step(position)
+    by_name[job] = by_name.get(job, 0) + 1
+    after = _Failures(failed_jobs=before.failed_jobs + 1, failed_jobs_step=position, failed_jobs_by_name=by_name)
+    _FAILURES.save(run, after)
+
+
+def _digest(*parts: object) -> str:
+    return hashlib.sha256(repr(parts).encode()).hexdigest()[:24]
 
 
 def _follow(cluster: Cluster, node: str, start: Query[Plain], poll: Query[Plain], show: Callable[[str], None]) -> Plain:

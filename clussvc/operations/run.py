@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, cast
 
 from clussvc import api
 from clussvc.api.requests import Change, Plain, Query, R
@@ -13,7 +13,7 @@ from clussvc.model.operations import Operation, Progress
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.suggestions import command
 from clussvc.operations.arguments import require_size
-from clussvc.operations.cluster import Cancelled, Cluster, Connection
+from clussvc.operations.cluster import Cancelled, Cluster, Connection, Outcome, WaitState
 
 STATE_BYTES_MAX: Final = 64 * 1024
 RESULT_BYTES_MAX: Final = 16 * 1024
@@ -22,6 +22,8 @@ BATCH_SIZE: Final = 100
 """For changes that need several log entries anyway. Batches are small, because each blocks the Raft log."""
 LINES_KEPT: Final = 20
 SENTENCE_LENGTH_MAX: Final = 2_000
+QUIET_S: Final = 60.0
+"""After this long without a sentence, a wait reports what it is waiting for."""
 
 
 class Driver(Connection, Protocol):
@@ -35,6 +37,9 @@ class Driver(Connection, Protocol):
 
     def redact(self, value: Any) -> Any:
         """Remove the cluster's secrets from a JSON value."""
+
+    def job_only_reads(self, name: str) -> bool:
+        """Return whether a job of the operation's package changes nothing."""
 
 
 class Run(Cluster):
@@ -50,6 +55,7 @@ class Run(Cluster):
         """All arguments of the start request by name, as JSON values."""
         self.attempts_left = 1
         """How often the current action may still be tried, including this time."""
+        self._reported_s = driver.now_s()
 
     @property
     def state(self) -> Plain:
@@ -67,7 +73,30 @@ class Run(Cluster):
     def call(self, query: Query[R]) -> R:
         """Run a query. One with side effects is not fenced, so it must be safe to repeat."""
         self.current()
-        return super().call(query)
+        result = super().call(query)
+        if query[:2] == (api.cluster.progress.object, api.cluster.progress.method):
+            answer = cast("Plain", result)
+            if not answer["final"] and answer.get("waits_for"):
+                self._report_wait(f"{answer['why']} Waiting for {answer['waits_for']}...")
+        return result
+
+    def wait(self, poll: Callable[[], Outcome], limit_s: float | None = None) -> Outcome:
+        """Poll until the outcome is done, has stayed failed, or the limit has passed. Users see the reason."""
+
+        def reporting() -> Outcome:
+            outcome = poll()
+            if outcome.state is WaitState.PENDING and outcome.reason:
+                self._report_wait(f"Still waiting: {outcome.reason}")
+            return outcome
+
+        return super().wait(reporting, limit_s)
+
+    def _report_wait(self, sentence: str) -> None:
+        if self.now_s() - self._reported_s >= QUIET_S:
+            self.progress(sentence)
+
+    def _job_only_reads(self, name: str) -> bool:
+        return self._driver.job_only_reads(name)
 
     def sleep(self, seconds: float) -> None:
         """Pause briefly."""
@@ -94,7 +123,9 @@ class Run(Cluster):
 
     def progress(self, sentence: str) -> None:
         """Tell the users what is happening. Each new sentence costs a log entry."""
-        progress, sentence = self.current().progress, self.clean(sentence)
+        self._reported_s = self.now_s()
+        progress = self.current().progress
+        sentence = self.clean(sentence)
         if progress.lines[-1:] != (sentence,):
             lines = (*progress.lines, sentence)[-LINES_KEPT:]
             self._driver.commit(replace(progress, lines=lines, line_count=progress.line_count + 1))

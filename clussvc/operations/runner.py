@@ -11,6 +11,7 @@ from enum import Enum, auto, unique
 from typing import Final, NamedTuple, assert_never
 
 from clussvc.compat.win32 import Win32
+from clussvc.model.errors import ClusterError
 from clussvc.model.operations import CANCELLED, Failure, Operation, Progress
 from clussvc.operations.arguments import redactor_of, unpack
 from clussvc.operations.cluster import Aborted, Cancelled, Failed
@@ -75,15 +76,14 @@ def progress_after(operation: Operation, phase: Phase, failure: Failure | None) 
 
 
 def run_to_end(driver: Driver, log_defect: Callable[[], None], guarded: Guarded = operator.call) -> None:
-    """Run the remaining actions, each through ``guarded``. Raises Interrupted.
+    """Run the remaining actions, each through ``guarded``. Raises Interrupted or ClusterError.
 
     ``log_defect`` is called while a bug's exception is handled.
     """
     operation = driver.record()
     kind = find_kind(operation.kind)
     if kind is None or any(step.name not in kind.steps for step in operation.steps):
-        driver.commit(operation.abandoned("the coordinator's release does not know its steps", 0).progress)
-        return
+        raise ClusterError("not-supported", "Its release does not know the steps. Upgrade that node.")
     arguments = unpack(operation.packed_arguments)
     run = Run(driver, arguments, redactor_of(kind.declared, arguments))
     while (action := next_step(driver.record())) is not None:

@@ -22,7 +22,7 @@ ENTRY_POINT_GROUP: Final = "clussvc.plugins"
 BROKEN: Final = "plugin-broken"
 _BROKEN_HELP: Final = "This plug-in is broken. Run it to see why."
 _WORD: Final = r"[a-z][a-z0-9-]{0,29}"
-_KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int}
+_KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int, "read_only_jobs": list}
 
 _installed: tuple[Manifest, ...] | None = None
 
@@ -98,7 +98,10 @@ def _manifest(word: str, package: str, taken_objects: Collection[str]) -> Manife
     except (OSError, ValueError, ImportError) as error:
         return Manifest(word, package, _BROKEN_HELP, (), problem=f"has no usable manifest.toml: {error}")
     summary = " ".join("".join(filter(str.isprintable, part)) for part in content["help"].split())
-    return Manifest(word, package, summary, tuple(content["types"]), content.get("object", ""), str(directory))
+    manifest = Manifest(word, package, summary, tuple(content["types"]), content.get("object", ""), str(directory))
+    if "read_only_jobs" in content:
+        return manifest._replace(read_only_jobs=tuple(content["read_only_jobs"]))
+    return manifest
 
 
 def _locate(package: str) -> Path:
@@ -122,6 +125,8 @@ def _check(content: dict[str, object], taken_objects: Collection[str]) -> None:
             raise ValueError(f"unknown key {key!r}; the keys are: {', '.join(_KEYS)}")
         if not isinstance(value, _KEYS[key]):
             raise ValueError(f"{key} must be of the type {_KEYS[key].__name__}")
+        if key == "read_only_jobs" and isinstance(value, list) and not all(isinstance(job, str) for job in value):
+            raise ValueError("read_only_jobs must be a list of the names of jobs")
     types, name = content.get("types"), content.get("object")
     if "help" not in content or not isinstance(types, list) or not all(isinstance(one, str) for one in types):
         raise ValueError("it needs help, which is a text, and types, which is a list of texts")

@@ -10,6 +10,8 @@ from typing import Final
 from clussvc.api.requests import Query, R
 from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Failed
+from clussvc.operations.jobs import only_reads
+from clussvc.packages.discovery import manifest_of
 from clussvc.resources.types.manifests import Manifest
 
 _CALLER: Final = ContextVar("calling_package", default="")
@@ -31,6 +33,13 @@ def with_own_job(query: Query[R]) -> Query[R]:
         return query
     resource, node, job_id, job, *rest = query.args
     return query if ":" in job else query._replace(args=(resource, node, job_id, f"{_CALLER.get()}:{job}", *rest))
+
+
+def job_only_reads(name: str) -> bool:
+    """Return whether the job ``WORD:JOB``, or ``JOB`` of the calling package, changes nothing."""
+    word = name.rpartition(":")[0] or _CALLER.get()
+    manifest = manifest_of(word) if word else None
+    return only_reads(name, manifest.read_only_jobs if manifest else None)
 
 
 def require_own(manifest: Manifest, kind: str, name: str, types: Collection[str]) -> None:

@@ -108,6 +108,7 @@ ARGUMENTS = {
     "Patch.outlook": ({}, None, True),
     **dict.fromkeys(("Patch.obstacles", "Patch.node_state", "Patch.failbacks"), ("NODE1",)),
     "Operation.show": (1,),
+    "Operation.leftovers": (1,),
     "Operation.wait": (1,),
     "Operation.preview": (api.node.restart_service("NODE3"),),
     "Token.create": ("deploy", "operator"),

@@ -36,3 +36,18 @@ def test_a_cancellation_is_offered_only_while_it_is_possible(world):
 
     assert "operation cancel 1" in how_to_continue(row)
     assert "cancel" not in how_to_continue(row | {"can_cancel": False})
+
+
+@pytest.mark.parametrize(
+    ("words", "dry_run", "force"),
+    [(("operation", "abandon", "1"), "--dry-run", "--force"), (("operation", "1", "/abandon"), "/whatif", "/yes")],
+)
+def test_abandon_lists_the_leftovers_and_needs_a_confirmation(world, tmp_path, words, dry_run, force):
+    preview = run_command(tmp_path, *words, dry_run)
+    refused = run_command(tmp_path, *words)
+    assert not world.send(api.operation.show(1))["ended"]
+    done = run_command(tmp_path, *words, force)
+
+    assert [result.exit_code == 0 for result in (preview, refused, done)] == [True, False, True]
+    assert all("partly done: restart instance" in result.output for result in (preview, refused, done))
+    assert "is incomplete" in run_command(tmp_path, "status").output

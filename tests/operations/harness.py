@@ -112,13 +112,17 @@ class ObservedDriver(ServiceDriver):
         """It does not notice that it was deposed, so only the replicated log can stop it."""
         self.last_query = None
         """The previous request, if that was a query."""
+        self.shortest_sleep_s = 1.0
         self._now_s, self._requests = 0.0, 0
 
     def now_s(self):
         return self._now_s
 
+    def wall_ms(self):
+        return self._operation.started_ms + int(self._now_s * 1_000)
+
     def sleep(self, seconds):
-        self._now_s += max(seconds, 1.0)
+        self._now_s += max(seconds, self.shortest_sleep_s)
 
     def record(self):
         return self._operation if self.is_blind else super().record()

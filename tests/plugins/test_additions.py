@@ -159,6 +159,16 @@ def test_a_job_is_killed_at_its_limit(cluster, package):
         run_job(acting_as(cluster, Role.ADMINISTRATOR), NAME, "inspect")
 
 
+def test_the_manifest_decides_which_jobs_only_read(cluster, package):
+    edit(package / "manifest.toml", '["inspect"]', '["trim"]')
+    administrator = acting_as(cluster, Role.ADMINISTRATOR)
+    cluster.quorum = False
+
+    run_job(administrator, NAME, "trim", node="NODE1", keep=9)
+    with pytest.raises(Failed, match="quorum"):
+        run_job(administrator, NAME, "inspect", node="NODE1")
+
+
 def test_a_dry_run_ends_at_a_job_that_changes_something(cluster, package, journal):
     edit(package / "commands.py", "import resource_cards", "import resource_cards, run_job")
     edit(
@@ -241,7 +251,8 @@ def test_a_handler_or_a_step_that_misbehaves_is_stopped(cluster, package, monkey
 
 
 @pytest.mark.usefixtures("_no_trials")
-def test_a_coordinator_without_the_package_reports_it(cluster, package):
+def test_a_coordinator_without_the_package_reports_it(cluster, package, monkeypatch):
+    monkeypatch.setattr("clussvc.admin.operations.in_service.RETRY_FOR_S", 0)
     cluster.runs_operations = False
     cluster.command(f"{COMMANDS[3]} --no-wait")
     forget()

@@ -25,11 +25,12 @@ from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
 from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.operations import operation_not_found
-from clussvc.global_update.updates import CancelOperation, StartOperation, Update
+from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation, Update
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_operation
 from clussvc.model.reports import Report, needs_level
+from clussvc.operations.leftovers import abandoned_progress, leftovers_of
 from clussvc.operations.rows import operation_row, required_role
 from clussvc.resources.types.manifests import Manifest
 
@@ -76,6 +77,27 @@ class OperationHandler(Handler):
     def cancel(self, number: int) -> Update:
         self.require(required_role(self._operation(number)))
         return CancelOperation(number=number, who=self.author.who)
+
+    @answers(api.operation.leftovers)
+    def leftovers(self, number: int) -> Sequence[str]:
+        operation = self._operation(number)
+        if operation.ended:
+            return [operation.progress.left_behind] if operation.progress.left_behind else []
+        return leftovers_of(self.access.config(), operation)
+
+    @makes(api.operation.abandon)
+    def abandon(self, number: int) -> Update:
+        operation = self._running(number)
+        progress = abandoned_progress(self.access.config(), operation, f"{self.author.who} has ended it")
+        return SaveOperation(number=number, version=operation.version, progress=progress)
+
+    def _running(self, number: int) -> Operation:
+        operation = self._operation(number)
+        if operation.ended:
+            template = "Operation {number} has already ended; its status is {state}."
+            state = operation.status.value
+            raise Refused(Report.of("operation-ended", Win32.INVALID_STATE, template, number=number, state=state))
+        return operation
 
     def _operation(self, number: int) -> Operation:
         operations = self.access.config().operations

@@ -20,12 +20,15 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Operation, Progress
 from clussvc.operations.cluster import Failed
 from clussvc.operations.runner import run_to_end
+from clussvc.packages.scope import job_only_reads
 
 RECONNECT_S: Final = 60.0
 """For how long a client repeats a request that reaches no node, or only one that is starting."""
 RECONNECT_PAUSE_S: Final = 0.3
 _TRANSIENT: Final = (*UNREACHABLE, "connection-lost", "no-configuration")
-_STATUS_OF_ERROR: Final = {"connection-lost": 1726} | dict.fromkeys(UNREACHABLE, 1753)
+_STATUS_OF_ERROR: Final = {"connection-lost": Win32.RPC_S_CALL_FAILED} | dict.fromkeys(
+    UNREACHABLE, Win32.EPT_S_NOT_REGISTERED
+)
 
 
 class ClientConnection:
@@ -108,6 +111,10 @@ class ClientDriver(ClientConnection):
     def redact(self, value: Any) -> Any:
         """Return the value as it is, because only its author sees the record."""
         return value
+
+    def job_only_reads(self, name: str) -> bool:
+        """Return whether a job changes nothing."""
+        return job_only_reads(name)
 
     @contextlib.contextmanager
     def _cancelled_by_signals(self) -> Iterator[None]:

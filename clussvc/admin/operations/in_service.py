@@ -6,7 +6,8 @@ import logging
 import os
 import time
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, cast
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.admission import LARGE_WORK
@@ -15,15 +16,18 @@ from clussvc.api.requests import Change, Query, R, StartType, plain
 from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.operations import lock_refusal
 from clussvc.global_update.updates import Batch, SaveOperation, Update
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Progress, find_operation
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
 from clussvc.operations.cluster import Cancelled, Failed, Interrupted
+from clussvc.operations.leftovers import abandoned_progress
+from clussvc.operations.run import LINES_KEPT
 from clussvc.operations.runner import run_to_end
-from clussvc.packages import guard
-from clussvc.packages.scope import with_own_job
+from clussvc.operations.stall import stamped
+from clussvc.packages import guard, scope
 from clussvc.ports import ClusterAccess
 from clussvc.resources.types.manifests import Manifest
 
@@ -31,6 +35,10 @@ if TYPE_CHECKING:
     from clussvc.admin.handlers.base import Handler
 
 log = logging.getLogger(__name__)
+
+RETRY_FOR_S: Final = 300.0
+"""How long a coordinator tries to load and run an operation. A failed fork or a slow import may be temporary."""
+RETRY_PAUSE_S: Final = 5.0
 
 _UNDECIDED = (SUPERSEDED, "no-quorum", "outcome-unknown")
 """Refusals that say nothing about the change itself. The step is run again, by whoever claims the operation next."""
@@ -67,7 +75,7 @@ class HandlerConnection:
 
     def call(self, query: Query[R]) -> R:
         """Run a query. Raises Failed."""
-        query = with_own_job(query)
+        query = scope.with_own_job(query)
         return cast("R", self._invoke(query, query.args, query.kwargs))
 
     def now_s(self) -> float:
@@ -116,15 +124,37 @@ class ServiceDriver(HandlerConnection):
         self.commit(self._operation.progress)
 
     def run(self) -> None:
-        """Run the claimed operation to its end. Raises Interrupted."""
-        try:
-            manifest = load_kind(self._operation.kind, self._handlers)
-        except ClusterError as error:
-            node = self._cluster.config().node_name(self._cluster.node_id())
-            because = f"the coordinator {node} cannot run it. {error.message.rstrip('.')}"
-            self.commit(self._operation.abandoned(because, 0).progress)
-            return
+        """Run the claimed operation to its end, or abandon it if this node keeps failing to. Raises Interrupted."""
+        problem = self._try_to_run()
+        until_s = self.now_s() + RETRY_FOR_S
+        node = self._cluster.config().node_name(self._cluster.node_id())
+        if problem:
+            self._report(f"The coordinator {node} cannot run it. {problem}. Retrying for up to {RETRY_FOR_S:.0f} s...")
+        while problem and self.now_s() < until_s:
+            self.sleep(RETRY_PAUSE_S)
+            self.record()
+            problem = self._try_to_run()
+        if problem:
+            because = f"the coordinator {node} cannot run it. {problem}"
+            self.commit(abandoned_progress(self._cluster.config(), self.record(), because))
 
+    def _try_to_run(self) -> str:
+        """Return the failure outside the steps that keeps the operation from running, or an empty string."""
+        try:
+            self._run_steps(load_kind(self._operation.kind, self._handlers))
+        except ClusterError as error:
+            return str(self.redact(error.message)).rstrip(".")
+        except Exception as error:
+            log.exception("operation.defect in %s", self._operation.kind)
+            return f"See the {type(error).__name__} in its service log"
+        return ""
+
+    def _report(self, sentence: str) -> None:
+        progress = self.record().progress
+        lines = (*progress.lines, sentence)[-LINES_KEPT:]
+        self.commit(replace(progress, lines=lines, line_count=progress.line_count + 1))
+
+    def _run_steps(self, manifest: Manifest | None) -> None:
         def guarded(action: Callable[[], None]) -> None:
             try:
                 guard.call(manifest, action)
@@ -166,6 +196,14 @@ class ServiceDriver(HandlerConnection):
         """Remove the cluster's secrets from a JSON value."""
         return self._cluster.redactor().redact_nested(value)
 
+    def job_only_reads(self, name: str) -> bool:
+        """Return whether a job changes nothing."""
+        return scope.job_only_reads(name)
+
+    def wall_ms(self) -> int:
+        """Return the wall-clock time."""
+        return wall_ms()
+
     def execute_fenced(self, update: Update, request: RequestId | None, author: Author) -> Report | None:
         """Execute a handler's update only if the record still has this driver's version. Raises Interrupted."""
         updates = update.updates if isinstance(update, Batch) else (update,)
@@ -174,6 +212,7 @@ class ServiceDriver(HandlerConnection):
     def _execute(
         self, progress: Progress, updates: tuple[Update, ...], request: RequestId | None = None, author: Author = NOBODY
     ) -> Report | None:
+        progress = stamped(self._operation, progress, self.wall_ms())
         save = SaveOperation(number=self._operation.number, version=self._operation.version, progress=progress)
         update = Batch(updates=(save, *updates), whole=True) if updates else save
         with guard.waiting():

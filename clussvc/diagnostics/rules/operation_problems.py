@@ -1,4 +1,4 @@
-"""Reports operations that have ended with something neither finished nor reverted."""
+"""Reports operations that make no progress, or have ended with something neither finished nor reverted."""
 
 from __future__ import annotations
 
@@ -7,17 +7,40 @@ from collections.abc import Iterator
 from clussvc.diagnostics.rules.subjects import of_cluster
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
-from clussvc.model.operations import Operation
+from clussvc.model.operations import Operation, running
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
+from clussvc.operations.stall import STALLED_AFTER_MS, last_progress_ms
 from clussvc.patching.values.runs import KINDS as PATCH_KINDS
 
 
 def operation_problems(snapshot: Snapshot) -> Iterator[Problem]:
-    """Yield a problem for each such operation, until it is dismissed. Patch runs have their own source."""
+    """Yield a problem for each incomplete operation, until it is dismissed. Patch runs have their own source."""
     config = snapshot.config
     incomplete = (operation for operation in config.operations if operation.needs_attention)
     return (incomplete_operation(config, operation) for operation in incomplete if operation.kind not in PATCH_KINDS)
+
+
+def stalled_operations(snapshot: Snapshot) -> Iterator[Problem]:
+    """Yield a problem for each running operation that has made no progress for a long time."""
+    for operation in running(snapshot.config.operations):
+        since_ms = last_progress_ms(operation)
+        if since_ms is None or snapshot.now_ms - since_ms < STALLED_AFTER_MS:
+            continue
+        number = str(operation.number)
+        if operation.can_cancel and not operation.cancelled_by:
+            next_step = advice("Wait, fix the cause, or roll it back:", "operation cancel", number=number)
+        else:
+            intro = "Wait, fix the cause, or see what ending it would leave behind:"
+            next_step = advice(intro, "operation abandon", {"dry-run": True}, number=number)
+        lines = operation.progress.lines
+        yield of_cluster(snapshot.config)(
+            code="operation-stalled",
+            summary=f"operation {number} ({operation.description}) reports no progress",
+            cause=f"its last message was: {lines[-1].rstrip('.')}" if lines else "it has no messages",
+            next_step=next_step,
+            since_ms=since_ms,
+        )
 
 
 def problems_of_other_groups(config: Config, group: str) -> list[Problem]:

@@ -46,6 +46,7 @@ RULES: Final[tuple[Rule, ...]] = (
     group_problems.restart_problems,
     group_problems.readiness_problems,
     operation_problems.operation_problems,
+    operation_problems.stalled_operations,
     node_problems.deletion_problems,
     node_problems.maintenance_problems,
 )

@@ -25,8 +25,6 @@ from clussvc.model.operations import (
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 
-_BUSY = 170
-
 
 def start_operation(config: Config, update: StartOperation, at_ms: int) -> Result:
     """Record the operation unless its locks are taken, and forget the oldest finished ones.
@@ -37,7 +35,7 @@ def start_operation(config: Config, update: StartOperation, at_ms: int) -> Resul
         return refusal
     if len(running(config.operations)) >= RUNNING_MAX:
         template = "{limit} operations are running, which is the limit. Wait until one of them has ended."
-        return Report.of("too-many-operations", _BUSY, template, limit=RUNNING_MAX)
+        return Report.of("too-many-operations", Win32.BUSY, template, limit=RUNNING_MAX)
     number = config.operations[-1].number + 1 if config.operations else 1
     started = replace(update.operation, number=number, started_ms=at_ms)
     finished = [operation for operation in config.operations if operation.ended]
@@ -101,7 +99,7 @@ def lock_refusal(config: Config, locks: Iterable[Lock]) -> Report | None:
     operation, lock = holder
     return Report.of(
         "operation-conflict",
-        _BUSY,
+        Win32.BUSY,
         "Operation {number} ({description}), started by {author}, has locked {lock}. Wait for it or cancel it. "
         "Nothing was changed.",
         number=operation.number,

@@ -17,6 +17,7 @@ from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step
+from clussvc.operations.leftovers import TEMPORARY_CHANGE
 from clussvc.operations.run import Run
 
 SETTLE_S: Final = 300.0
@@ -103,6 +104,8 @@ def move_instances(run: Run, moves: Mapping[str, str]) -> None:
 
 def start_groups(run: Run, _: None) -> None:
     """Start the groups with AdoptRunning=1."""
+    remedy = f"The adopted resources keep {_PROPERTY}=1 until you run 'cluster resource unset NAME {_PROPERTY}'."
+    run.save(**{TEMPORARY_CHANGE: remedy})
     run.change_once("started", _starts(run.state))
     _await(run, "group online", _started(run), "Stay in maintenance mode, and check the groups: cluster status")
     run.save(online=True)
@@ -135,7 +138,7 @@ def reset_property(run: Run) -> None:
 def _await_starts(run: Run) -> None:
     def poll() -> Outcome:
         is_starting = any(row["state"] == "Online Pending" for row in _members(_resources(run)))
-        return Outcome(WaitState.PENDING if is_starting else WaitState.DONE)
+        return Outcome(WaitState.PENDING if is_starting else WaitState.DONE, "Some resources are starting.")
 
     started = set(_started(run))
     existing = [row["name"] for row in waits.all_rows(run) if row["name"] in started]

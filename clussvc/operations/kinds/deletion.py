@@ -54,7 +54,8 @@ def stop_farm(run: Run, resources: Sequence[str]) -> None:
     def poll() -> Outcome:
         rows = [row for name in resources for row in run.call(api.resource.status(name))]
         states = {member["state"] for row in rows for member in row["instances"] or [row]}
-        return Outcome(WaitState.DONE if states <= {"Offline", "Failed"} else WaitState.PENDING)
+        has_stopped = states <= {"Offline", "Failed"}
+        return Outcome(WaitState.DONE if has_stopped else WaitState.PENDING, "Some hosts are draining or stopping.")
 
     state = run.state
     if "were_started" not in state:

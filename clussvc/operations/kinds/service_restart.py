@@ -14,6 +14,7 @@ from clussvc.api.support.arguments import assigned
 from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step
+from clussvc.operations.leftovers import TEMPORARY_CHANGE
 from clussvc.operations.run import Run
 
 LONG_LEASE_PROFILE: Final = "wan"
@@ -51,7 +52,9 @@ def lengthen_lease(run: Run, node: str) -> None:
         run.save(node=node, process=before["process"], incarnation=before["incarnation"], lease=_lease_setting(before))
     lease = run.state["lease"]
     if lease:
-        run.change(api.cluster.set_properties([assigned(lease["name"], lease["during"])], []))
+        longer = api.cluster.set_properties([assigned(lease["name"], lease["during"])], [])
+        remedy = f"Failovers may be slow until you run 'cluster config set {lease['name']}={lease['before']}'."
+        run.change(longer, **{TEMPORARY_CHANGE: remedy})
 
 
 def restart_service(run: Run, node: str) -> None:

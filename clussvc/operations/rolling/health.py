@@ -23,6 +23,8 @@ PAUSE_PER_INSTANCE_S: Final = 0.001
 """Keeps the polls of thousands of groups from occupying the service."""
 COUNTDOWN_S: Final = 300
 """A long watch reports its remaining time this often, so that it does not count as stalled."""
+LATE_S: Final = 60.0
+"""After this long, a watch names the instance that is not ready."""
 UNHEALTHY: Final = "instance-unhealthy"
 _RELAPSED: Final = "became unhealthy after it was replaced"
 
@@ -164,6 +166,8 @@ class _Watch:
                     self._require_in_time(late, now_s - began_s, self._rollout.stop_limit_s)
                 else:
                     self._require_in_time(late, now_s - stopped_s, self._rollout.limit_s)
+                if late and now_s - began_s >= LATE_S:
+                    self._report_late(late[0])
                 pause_s = waits.pause_s(now_s - began_s)
             self._run.sleep(max(pause_s, PAUSE_PER_INSTANCE_S * len(instances)))
 
@@ -198,6 +202,10 @@ class _Watch:
             nodes = ", ".join(dict.fromkeys(instance.node for instance in instances))
             shown_s = min(self._healthy_s, math.ceil(left_s / COUNTDOWN_S) * COUNTDOWN_S)
             self._run.progress(f"Ready on {nodes}. Watching it for {shown_s:g} s...")
+
+    def _report_late(self, instance: Instance) -> None:
+        goal = "stop" if instance.stopping else "become ready"
+        self._run.progress(f"Waiting for '{instance.group}' on {instance.node} to {goal}...")
 
     def _require_in_time(self, late: Sequence[Instance], waited_s: float, limit_s: float | None) -> None:
         if limit_s is None or waited_s < limit_s:

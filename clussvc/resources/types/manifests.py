@@ -25,6 +25,8 @@ class Manifest(NamedTuple):
     """Why an installed package cannot be used."""
     reports_database: bool = False
     """Whether its module ``report`` fills the key ``database`` of a group's status. Only a built-in package can."""
+    read_only_jobs: tuple[str, ...] | None = None
+    """The jobs that change nothing; see :func:`clussvc.operations.jobs.only_reads`."""
 
     @property
     def is_built_in(self) -> bool:

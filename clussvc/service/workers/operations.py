@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import threading
+import time
 from typing import Final
 
 from clussvc.model.config import Config
@@ -14,6 +15,8 @@ from clussvc.ports import ClusterAccess
 POLL_INTERVAL_S: Final = 0.2
 """How often a node checks whether it has become the coordinator, which no log entry announces."""
 RETRY_PAUSE_S: Final = 1.0
+RETRY_PAUSE_MAX_S: Final = 60.0
+"""Each claim costs a log entry, so the pause grows while the runs on this coordinator keep ending at once."""
 
 log = logging.getLogger(__name__)
 
@@ -41,14 +44,20 @@ class OperationWorker:
         self._stopped.set()
 
     def _attend(self, number: int) -> None:
+        pause_s = RETRY_PAUSE_S
         while not self._stopped.is_set():
             operation = find_operation(self._access.config().operations, number)
             if operation is None or operation.ended:
                 return
             if self._access.view().coordinates:
+                began_s = time.monotonic()
                 self._run(operation)
-                self._stopped.wait(RETRY_PAUSE_S)
+                if time.monotonic() - began_s > RETRY_PAUSE_MAX_S:
+                    pause_s = RETRY_PAUSE_S
+                self._stopped.wait(pause_s)
+                pause_s = min(2 * pause_s, RETRY_PAUSE_MAX_S)
             else:
+                pause_s = RETRY_PAUSE_S
                 self._stopped.wait(POLL_INTERVAL_S)
 
     def _run(self, operation: Operation) -> None:

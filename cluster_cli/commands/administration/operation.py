@@ -11,7 +11,9 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.operations import client
 from clussvc.api.requests import Change, Start
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
+from clussvc.model.operations import SUPERSEDED
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import SECONDS, Number
 from cluster_cli.output import render, tables, terminal
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
 Until = Callable[["OperationRow"], bool]
 """Tells whether the command may stop following a running operation."""
 
+ABANDON_ATTEMPTS: Final = 20
 _NUMBER: Final = argument("number", Number("operation", 1))
 
 
@@ -206,9 +209,41 @@ def cancel(session: Session, number: int) -> Screen:
     For one that has ended, this dismisses the problem about what it has left behind.
     """
     row = session.call(api.operation.show(number))
-    session.change(api.operation.cancel(number))
+    try:
+        session.change(api.operation.cancel(number))
+    except CommandRefused as refused:
+        if refused.report.code == "cannot-cancel":
+            session.print_warning(f"If it is stuck, end it with 'cluster operation abandon {number}'.")
+        raise
     row = session.call(api.operation.wait(number, 1_000, row["version"]))
     row = client.follow(session.client, row, limit_s=session.limit_s(), show=lambda _: None)
     if not row["ended"]:
         return replace(_details(session, row), status=STATUS_PENDING, failure="It is still rolling back.")
     return _details(session, row)
+
+
+@change("operation abandon")
+@_NUMBER
+def abandon(session: Session, number: int) -> Screen:
+    """End a stuck operation at once, without a rollback, and list what it leaves behind. Needs --force."""
+    row = session.call(api.operation.show(number))
+    if row["ended"]:
+        message = f"Operation {number} has already ended; its status is {row['status']}."
+        raise CommandFailed(Win32.INVALID_STATE, message, "operation-ended")
+    leftovers = session.call(api.operation.leftovers(number))
+    risks = [f"Operation {number} would end without a rollback.", *leftovers]
+    if session.whatif:
+        for risk in risks:
+            session.require_force(risk)
+        text = "\n".join([*risks, "Nothing was changed."])
+        return Screen(text=text, data={"leftovers": leftovers, "done": text})
+    session.refuse_unconfirmed_risks()
+    session.accept_risks(risks)
+    for attempt in range(1, ABANDON_ATTEMPTS + 1):
+        try:
+            session.change(api.operation.abandon(number))
+            break
+        except CommandRefused as refused:
+            if refused.report.code != SUPERSEDED or attempt == ABANDON_ATTEMPTS:
+                raise
+    return _details(session, session.call(api.operation.show(number)))

@@ -67,6 +67,18 @@ def test_only_a_sufficient_role_can_cancel(context, console, restarting):
     expect_text(page, "Cancelled", "tbody")
 
 
+def test_abandoning_shows_the_leftovers_first(console, restarting):
+    page = restarting
+    page.locator(RUNNING).get_by_role("link").click()
+
+    press(page, "Abandon operation 1")
+    expect_text(page, "This step may be partly done", "dialog")
+    assert not console.query("Operation", "show", 1)["ended"]
+    confirm(page, "Abandon the operation")
+
+    expect_text(page, "The operation was abandoned", "main")
+
+
 def test_the_next_step_undoes_the_change_that_made_a_group_fail(console, page, monkeypatch):
     console.command("group", "APP", "/offline")
     console.command("res", "APP Program", "/priv", "CommandLine=broken")

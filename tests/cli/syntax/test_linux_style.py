@@ -243,6 +243,7 @@ NEED_MORE = {
     "deploy apply /nonexistent.yaml": "deploy nonexistent.yaml /apply",
     "deploy set APP A=1 --min-healthy 1s": "deploy APP A=1 /set /minhealthy:1s",
     "deploy rollback G --to 1": "deploy G /rollback /to:1",
+    "operation abandon 7 --force": "operation 7 /abandon /yes",
     "operation cancel 7": "operation 7 /cancel",
     "patch --nodes A,B --reboot never --command c": "patch /run /nodes:A,B /reboot:never /command:c",
     "patch report 7": "patch 7 /report",

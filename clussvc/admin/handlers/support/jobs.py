@@ -20,6 +20,7 @@ from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import broken, manifests
 from clussvc.packages.scope import require_own
 from clussvc.resource_manager.known_types import find_type
+from clussvc.resources.types.manifests import Manifest
 
 JOBS_LEVEL: Final = 3
 
@@ -28,10 +29,36 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
     """Answer ``Resource.start_job``."""
     handler.require_level(JOBS_LEVEL)
     given = json_object(arguments)
-    if not only_reads(name):
-        handler.catch_up()
-    config, resource, node = handler.config, _resource_of(handler, resource_name, name), handler.node(node_name)
+    if handler.config.resource_named(resource_name) is None and find_type(handler.config, resource_name) is None:
+        handler.catch_up()  # It may have just been created through another node.
+    resource = _resource_or_type(handler, resource_name)
     word, _, function = name.rpartition(":")
+    manifest = _package_of(handler, resource, word)
+    is_read_only = only_reads(function, manifest.read_only_jobs)
+    if not is_read_only:
+        handler.catch_up()
+        resource = handler.resource(resource_name)
+    config = handler.config
+    node = handler.node(node_name)
+    start = {
+        "job": function,
+        "arguments": given,
+        "node": node.name,
+        "resource": resource.name,
+        "type": resource.type,
+        "values": complete_private(handler.type_info(resource.type), properties_on_node(config, resource, node.id)),
+        "mount_point": mount_point_of(config, resource, node.id),
+    }
+    state = ask_job(handler, node.name, job_id, package=manifest.word, start=start)
+    if not is_read_only:
+        template = "The job {name!r} of {resource!r} was started on {node}."
+        handler.access.audit(
+            "resource-job", Message(template, name=name[:100], resource=resource.name, node=node.name), handler.author
+        )
+    return state
+
+
+def _package_of(handler: Handler, resource: Resource, word: str) -> Manifest:
     own = (one for one in manifests(fresh=True) if (one.word == word if word else one.has_type(resource.type)))
     manifest = next(own, None)
     if manifest is None and word:
@@ -51,28 +78,13 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
         require_own(manifest, "resource", resource.name, [resource.type])
     except Failed as failed:
         raise Refused(failed.report) from None
-    start = {
-        "job": function,
-        "arguments": given,
-        "node": node.name,
-        "resource": resource.name,
-        "type": resource.type,
-        "values": complete_private(handler.type_info(resource.type), properties_on_node(config, resource, node.id)),
-        "mount_point": mount_point_of(config, resource, node.id),
-    }
-    state = ask_job(handler, node.name, job_id, package=manifest.word, start=start)
-    if not only_reads(name):
-        template = "The job {name!r} of {resource!r} was started on {node}."
-        handler.access.audit(
-            "resource-job", Message(template, name=name[:100], resource=resource.name, node=node.name), handler.author
-        )
-    return state
+    return manifest
 
 
-def _resource_of(handler: Handler, name: str, job: str) -> Resource:
+def _resource_or_type(handler: Handler, name: str) -> Resource:
     """Return the named resource. A job that only reads may name a type instead, and gets its defaults."""
     config = handler.config
-    info = find_type(config, name) if only_reads(job) and config.resource_named(name) is None else None
+    info = find_type(config, name) if config.resource_named(name) is None else None
     if info is None:
         return handler.resource(name)
     return Resource(id=ResourceId(""), name=info.name, type=info.name, group=GroupId(""))

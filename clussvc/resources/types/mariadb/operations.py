@@ -26,6 +26,7 @@ from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
 
 BAD_ARGUMENT: Final = 87
+INSTANCES_GONE_S: Final = 300
 
 
 class _Creation:
@@ -123,9 +124,10 @@ def _delete_group(run: Run, group: str) -> None:
         names = [name for name in names if name not in (needless or names)]
 
     def poll() -> Outcome:
-        return Outcome(WaitState.PENDING if run.call(api.group.status(group))[0]["instances"] else WaitState.DONE)
+        has_instances = run.call(api.group.status(group))[0]["instances"]
+        return Outcome(WaitState.PENDING if has_instances else WaitState.DONE, f"{group} still has instances.")
 
-    run.wait(poll)
+    waits.require(run.wait(poll, INSTANCES_GONE_S), "Check their nodes, and delete the group.", "instances-left")
     run.change(api.group.delete(group))
 
 

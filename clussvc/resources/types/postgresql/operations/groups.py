@@ -121,7 +121,9 @@ def await_replicas(run: Run, database: Database, in_sync: Collection[str]) -> No
             if group not in database.started_groups:
                 return Outcome(WaitState.FAILED, f"{group} was taken offline.")
         outcome = _online(run, database.replica_group)
-        return outcome if outcome.state is WaitState.FAILED else Outcome(WaitState.PENDING)
+        if outcome.state is WaitState.FAILED:
+            return outcome
+        return Outcome(WaitState.PENDING, f"The replica on {name} is not running, or not in sync.")
 
     run.progress("Waiting for the replicas...")
     for name in database.names():

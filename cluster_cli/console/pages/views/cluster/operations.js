@@ -29,7 +29,19 @@ function cancelButton({ number, description, can_cancel: canCancel, required_rol
   });
 }
 
-// The same command ends the problem about what a finished operation has left behind.
+function abandonButton({ number, description, ended }) {
+  return !ended && action("Abandon", command("operation abandon", { number }), {
+    role: "administrator",
+    subject: `operation ${number}`,
+    intro: `The ${description} ends at once, and nothing is rolled back. Use this only if it is stuck.`,
+    label: "Abandon the operation",
+    back: "Keep it running",
+    danger: true,
+    done: `Operation ${number} was abandoned`,
+  });
+}
+
+// The command "operation cancel" also ends the problem about what a finished operation has left behind.
 function dismissButton({ number, ended, left_behind: leftBehind, required_role: role }) {
   return ended && leftBehind && action("Dismiss", command("operation cancel", { number }), {
     role,
@@ -65,7 +77,7 @@ function details(operation) {
       parent: ["Operations", "#operations"],
       subtitle: capitalized(operation.description),
       badges: statusBadge(operation),
-      actions: [cancelButton(operation), dismissButton(operation)],
+      actions: [cancelButton(operation), abandonButton(operation), dismissButton(operation)],
     }),
     error && notice(operation.cancelled_by ? "idle" : "bad", error.message),
     leftBehind && notice("warn", leftBehind),

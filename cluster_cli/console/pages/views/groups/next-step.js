@@ -39,6 +39,7 @@ const CONTROLS = {
   "resource logs": ({ resource }) => link("resource", resource, `Output of ${resource}`),
   "config undo": ({ event }) =>
     action(`Undo change ${event}`, command("config undo", { event }), { role: "administrator", label: "Undo" }),
+  "operation abandon": ({ number }) => link("operations", number, `Operation ${number}`),
   "operation cancel": ({ number }) => link("operations", number, `Operation ${number}`),
   "node confirm-down": ({ node }) =>
     may("administrator") && button(`Confirm that ${node} is down`, confirmDown(node).run),
