@@ -27,7 +27,7 @@ LAYERS = {
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
         "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
         "nlb.host.control_socket", "monitor", "resources", "servers",
-        "plugin", "packages", "masking",
+        "plugin", "packages", "masking", "moved_modules",
     ),
     SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing"),
 }  # fmt: skip
@@ -120,6 +120,7 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",
     "clussvc.linux.files",
+    "clussvc.linux.process.own_sources",
     "clussvc.linux.syscalls",
     "clussvc.http_server",
     "clussvc.tls",
@@ -218,6 +219,8 @@ def component(module: str) -> tuple[int, str]:
 
 
 def is_allowed(module: str, imported: str) -> bool:
+    if imported == "clussvc.moved_modules":
+        return True  # It only names modules, and must be reachable from the former paths of every layer.
     layer, name = component(module)
     if imported.partition(".")[0] not in PROJECT - {"packaging"}:
         return layer != CORE or imported in PURE_STANDARD_LIBRARY

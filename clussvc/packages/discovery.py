@@ -66,6 +66,13 @@ def directory_of(manifest: Manifest) -> Path:
 
 def has_part(manifest: Manifest, name: str) -> bool:
     """Return whether the package is usable and has a module or a directory with that name."""
+    if manifest.is_built_in:  # Its files may have been replaced since this process started.
+        from importlib.util import find_spec
+
+        try:
+            return find_spec(f"{manifest.package}.{name}") is not None
+        except ModuleNotFoundError:
+            return False
     path = directory_of(manifest) / name
     return not manifest.problem and (os.path.isdir(path) or os.path.isfile(f"{path}.py"))
 

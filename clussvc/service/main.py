@@ -272,6 +272,7 @@ def _speed_up_imports() -> None:
 
 def _run(options: argparse.Namespace) -> int:
     from clussvc.eventlog.log import configure
+    from clussvc.linux.process.own_sources import pin_sources
     from clussvc.service.daemon import ClusterService
     from clussvc.service.hot_restart import take_over
     from clussvc.setup.bootstrap import kill_orphaned_monitors, read_bootstrap, service_lock
@@ -290,6 +291,7 @@ def _run(options: argparse.Namespace) -> int:
         # Read the files again: before the lock was taken, the node may have been cleaned up and set up as another one.
         file = read_node_config(options.config)
         bootstrap = read_bootstrap(file)
+        pin_sources(file.run)
         events = configure(file.data / "service.log", level=level, fields={"cluster": file.cluster, "node": file.node})
         try:
             import structlog

@@ -63,7 +63,10 @@ def _next_due(run: Run, plan: GroupPlan, instances: Sequence[Instance]) -> Insta
             return False
         if instance.group in state.touched:
             return True
-        return deployment.phase is not Phase.REVERTING and bool(instance.outdated or plan.start or plan.stop)
+        if deployment.phase is Phase.REVERTING:
+            return False
+        # An instance that an earlier operation has left drained may have the new values, but has not passed.
+        return bool(instance.outdated or instance.drained or plan.start or plan.stop)
 
     due = [instance for instance in instances if is_due(instance)]
     for instance in due:

@@ -220,6 +220,11 @@ def texts_of_any_value(text: str) -> Iterator[str]:
         yield from _texts_of_file_item(text)
 
 
+def values_in_items(name: str, value: PropertyValue) -> Iterable[str]:
+    """Return the texts in a program's secret variables or files. Only a running monitor of 0.4.0 imports this."""
+    return texts_of_property(name, value, is_secret=True) if name in (SECRET_ENVIRONMENT, SECRET_FILES) else ()
+
+
 def texts_of_secret(value: PropertyValue, *, is_assigned: bool = False) -> Iterator[str]:
     """Yield the texts to search for when this whole value is secret. Programs may print only a part of it.
 
