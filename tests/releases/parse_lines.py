@@ -69,8 +69,6 @@ def meaning(parsed):
         option.name: " ".join(f"{one.name}={one.text}" for one in option.assignments) or option.argument
         for option in parsed.options
     }
-    if "list" in options:
-        options["list"] = None  # Its value is ignored.
     where = {"object": parsed.object, "cluster": parsed.cluster}
     return {**where, "action": parsed.action.name, "args": args, "options": options}
 

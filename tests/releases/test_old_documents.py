@@ -39,16 +39,17 @@ API_MODULES = (
 )
 """The documented classes and functions of these modules are public, with all their methods and arguments."""
 
-NOT_COMMAND_LINES = {
-    # Inline code that only names the option.
-    "cluster restype /check",
-    # The command reference of 0.4.0 leaves out the first word of 'cluster nlb ...'.
+NAMES_AN_OPTION = {"cluster restype /check"}
+LACKS_THE_FIRST_WORD = {
     "nlb drain FARM [NODE]",
     "nlb rules FARM",
     "nlb start FARM [NODE]",
     "nlb status [FARM]",
     "nlb stop FARM [NODE]",
 }
+"""The command reference means 'cluster nlb ...'."""
+NOT_COMMAND_LINES = {"0.2.0": NAMES_AN_OPTION, "0.4.0": LACKS_THE_FIRST_WORD}
+"""The inline code of each release that only resembles a command line."""
 
 TITLES = {
     "script": "store.py",
@@ -60,8 +61,13 @@ TITLES = {
 
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.version)
-def old(request):
-    return released(request.param.commit)
+def release(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def old(release):
+    return released(release.commit)
 
 
 @functools.cache
@@ -88,24 +94,23 @@ def command_lines(old):
                 yield from (line.removeprefix("$ ") for line in lines if language == "sh" or line.startswith("$ "))
 
 
-def test_commands_parse_and_name_existing_types_and_properties(old):
+def test_commands_parse_and_name_existing_types_and_properties(release, old):
     check_of = {
         "cluster": checks.test_cluster_command_parses,
         "nlb": checks.test_nlb_command_and_its_port_rules_parse,
         "clussvc": lambda words: service_parser().parse_args(expand_flags(words) if words[0] == "run" else words),
     }
     lines = {checks.SHELL_SYNTAX.split(line)[0] for line in command_lines(old) if line.partition(" ")[0] in check_of}
-    lines -= NOT_COMMAND_LINES
-    failures = []
+    failures = {}
     for line in sorted(lines):
         program, *words = shlex.split(line)
         try:
             check_of[program](words)
         except (Exception, SystemExit) as error:  # noqa: BLE001
-            failures.append(f"{line}: {error!r}")
+            failures[line] = error
 
     assert len(lines) > 100
-    assert not failures, "\n".join(failures)
+    assert set(failures) == NOT_COMMAND_LINES.get(release.version, set()), failures
 
 
 def test_node_configuration_file_loads(old, tmp_path):

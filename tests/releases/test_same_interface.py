@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY
+from tests.releases.exemptions import assert_exactly_exempt
 from tests.releases.released import RELEASES, released
 
 pytestmark = pytest.mark.suite("compatibility")
@@ -41,14 +42,20 @@ CORRECTED_EXIT_CODES = {
     "0.4.0": {},
 }
 
-VERSION_OUTPUT = r"cluster /ver(sion)? --output json \| \.(level|level_max|version) = "
+VERSION_OUTPUT = r"cluster /ver(sion)? --output json \| \.{} = "
 CHANGED_SINCE_0_3_0 = (
     # Notes, not rows. They suggest the Linux-style command now.
     "Note: The cluster has two votes",
     "Note: The agent will .* check that with",
     r"cluster restype.* \| .* General ",  # The class is "Unknown" again, as in 0.2.0.
 )
-CHANGED_OUTPUT = {"0.3.0": (VERSION_OUTPUT, *CHANGED_SINCE_0_3_0), "0.4.0": (VERSION_OUTPUT,)}
+CHANGED_OUTPUT = {
+    "0.3.0": {
+        "tables": CHANGED_SINCE_0_3_0,
+        "values": [VERSION_OUTPUT.format(key) for key in ("level", "level_max", "version")],
+    },
+    "0.4.0": {"values": [VERSION_OUTPUT.format("version")]},
+}
 """Patterns of the table rows and JSON values of each release that are meant to differ."""
 
 
@@ -97,4 +104,5 @@ def test_tables_and_json_are_those_of_the_release(old_and_new, release, part):
     old, new = (set(each[part]) for each in old_and_new)
 
     assert len(old) > 300
-    assert [] == [line for line in sorted(old - new) if not re.search("|".join(CHANGED_OUTPUT[release.version]), line)]
+    patterns = CHANGED_OUTPUT[release.version].get(part, ())
+    assert_exactly_exempt(sorted(old - new), {pattern: re.compile(pattern).search for pattern in patterns})

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 import pytest
@@ -19,6 +20,7 @@ from cluster_cli.nlb import syntax as nlb_syntax
 from cluster_cli.routing import grammar_words, is_linux_style
 from cluster_cli.verbs import program
 from tests.cli.command_lines import random_lines
+from tests.releases.exemptions import assert_exactly_exempt, not_exempt, not_needed
 from tests.releases.parse_lines import meaning
 from tests.releases.released import RELEASES, released
 
@@ -34,6 +36,10 @@ def given(object_, options, *, on="", unless="", when=lambda old: True):
         and old["action"] not in unless.split()
         and when(old)
     )
+
+
+def has_value(value):
+    return lambda line, old: re.search(rf" --?[\w-]+ {value}\b", " ".join(line))
 
 
 def has_empty_value(line, old):
@@ -106,7 +112,11 @@ REFUSED_SINCE_0_2_0 = {
 
 SPELLED_LIKE_AN_OPTION = {
     "A value without '=' is spelled like an option that was added by 0.3.0. --reason=/yes is still taken as text.": (
-        lambda line, old: re.search(r" --?[\w-]+ /(disable|nodefaults|secret|secretfile|yes)\b", " ".join(line)),
+        has_value("/disable"),
+        has_value("/nodefaults"),
+        has_value("/secret"),
+        has_value("/secretfile"),
+        has_value("/yes"),
     ),
 }
 
@@ -114,16 +124,41 @@ OBJECTS_SINCE_0_2_0 = {"diagnose", "log", "monitor", "nodes", "stress", "validat
 """As the first word of a line, these named a cluster in 0.1.0."""
 
 REFUSALS = {
-    "0.1.0": REFUSED_SINCE_0_2_0 | REFUSED_SINCE_0_3_0 | SPELLED_LIKE_AN_OPTION,
+    "0.1.0": REFUSED_SINCE_0_2_0,
     "0.2.0": REFUSED_SINCE_0_3_0 | SPELLED_LIKE_AN_OPTION,
 }
-"""For each release, the reasons for refusing lines that it accepted, with the patterns of those lines."""
+"""The reasons for refusing lines, with the patterns of those lines, by the last release that accepted them."""
+
+RARE_LINES = (
+    *sorted(OBJECTS_SINCE_0_2_0),
+    "--rename /nodefaults",
+    "config --cluster=X",
+    "group show /logs",
+    "mirror list",
+    "patch --force",
+    "rebalance --cluster=X",
+    "resource X --rename /disable",
+    "resource X --rename /secret",
+    "resource X --rename /secretfile",
+    "group X --rename /yes",
+    "stress /hold:X",
+)
+"""Lines that need an exemption, and that the random ones include only by chance."""
+
+
+class Accepted(NamedTuple):
+    """A line that a release accepts, with its meaning then and now. A refused line means None."""
+
+    line: list[str]
+    old: dict
+    new: dict | None
 
 
 @pytest.fixture(scope="module")
 def typed():
     """Lines in which names resemble Linux-style commands, by the words that the grammar sees."""
     lines = [*random_lines(seed=32, count=10_000), *([option.name] for option in CLUSTER.options)]
+    lines += map(str.split, RARE_LINES)
     return {("cluster", *grammar_words(line)): line for line in lines}
 
 
@@ -134,7 +169,7 @@ def release(request):
 
 @pytest.fixture(scope="module")
 def accepted(release, typed):
-    """The lines that the release accepts, each with its meaning then and now. A refused line means None."""
+    """The lines that the release accepts."""
     directory = released(release.commit)
     answer = subprocess.check_output(
         [sys.executable, Path(__file__).with_name("parse_lines.py")],
@@ -143,7 +178,7 @@ def accepted(release, typed):
         input=json.dumps(list(typed)),
         text=True,
     )
-    lines = [(line, old, meaning_now(line)) for line, old in json.loads(answer)]
+    lines = [Accepted(line, old, meaning_now(line)) for line, old in json.loads(answer)]
     assert len(lines) > 3_000
     return lines
 
@@ -175,49 +210,66 @@ def has_slash_option(line):
     return any(word.startswith("/") and syntax.is_option(word) for word in line)
 
 
-def is_listed(release, line, old):
-    reasons = REFUSALS.get(release.version, {})
-    return any(matches(line, old) for patterns in reasons.values() for matches in patterns)
+def by_name(reasons):
+    """Return the patterns as predicates of an accepted line, each named after its reason and position."""
+    return {
+        f"{reason} (pattern {number})": lambda case, matches=matches: matches(case.line, case.old)
+        for reason, patterns in reasons.items()
+        for number, matches in enumerate(patterns, 1)
+    }
+
+
+def differs_only_in_action(case):
+    return case.new | {"action": case.old["action"]} == case.old
 
 
 def test_accepted_lines_keep_their_meaning(release, accepted):
-    # The action follows from the options, and the name of a default action is internal.
-    changed = [line for line, old, new in accepted if new and new | {"action": old["action"]} != old]
-    if release in RELEASES[:2]:
-        # In 0.3.0, which made it an object, this word already turned the one before it into the name of a cluster.
-        changed = [line for line in changed if line[2:3] != ["mirror"]]
+    changed = [case for case in accepted if case.new and case.new != case.old]
+    exemptions = {}
+    if release.version == "0.1.0":
+        exemptions |= {word: lambda case, word=word: case.line[1] == word for word in OBJECTS_SINCE_0_2_0}
+        exemptions["the value of /list is ignored"] = lambda case: case.line[1:] == ["cluster", "/list:"]
+    if release.version == "0.2.0":
+        exemptions["the name of a default action is internal"] = differs_only_in_action
 
-    assert {line[1] for line in changed} == (OBJECTS_SINCE_0_2_0 if release.version == "0.1.0" else set()), changed
-
-
-def test_every_new_refusal_is_listed_with_its_reason(release, accepted):
-    unlisted = [" ".join(line) for line, old, new in accepted if new is None and not is_listed(release, line, old)]
-
-    assert not unlisted, "\n".join(unlisted)
+    assert_exactly_exempt(changed, exemptions)
 
 
-def test_accepted_lines_do_not_become_linux_style_commands(accepted, typed):
+def test_every_new_refusal_is_listed_and_every_pattern_is_needed(release, accepted):
+    refused = [case for case in accepted if case.new is None]
+    patterns = {}
+    for later in RELEASES[RELEASES.index(release) :]:
+        patterns |= by_name(REFUSALS.get(later.version, {}))
+    own_patterns = by_name(REFUSALS.get(release.version, {}))
+
+    assert [" ".join(case.line) for case in not_exempt(refused, patterns)] == []
+    assert [name for name in not_needed(refused, patterns) if name in own_patterns] == []
+
+
+def test_accepted_lines_do_not_become_linux_style_commands(release, accepted, typed):
     """A line that is refused now may be a Linux-style query, but never a change."""
-    for words, _, new in accepted:
-        line = typed.get(tuple(words))
-        # 'patch --force' keeps its meaning where a cluster has that name. Elsewhere it used to fail.
-        # A line with two cluster names has been refused since 0.3.0, and may be a Linux-style command there.
-        has_two_clusters = new is None and any(word.startswith("--cluster") for word in words[2:])
-        if (
-            line
-            and words[1:2] != ["patch"]
-            and not has_two_clusters
-            and is_linux_style(line)
-            and not has_slash_option(line)
-        ):
-            assert (new is None or words[1:] == ["mirror", "list"]) and not is_change(line), line
+    taken_over = []
+    for case in accepted:
+        line = typed.get(tuple(case.line))
+        if line and is_linux_style(line) and (case.new or is_change(line)):
+            taken_over.append(case)
+    # 'patch --force' keeps its meaning where a cluster has that name. Elsewhere it used to fail.
+    exemptions = {"patch": lambda case: case.line[1] == "patch"}
+    if release in RELEASES[:2]:
+        # Such a line has been refused since 0.3.0, and may be a Linux-style command there.
+        exemptions["two cluster names"] = lambda case: (
+            case.new is None and any(word.startswith("--cluster") for word in case.line[2:])
+        )
+    else:
+        exemptions["mirror list"] = lambda case: case.line[1:] == ["mirror", "list"] and not is_change(case.line[1:])
+
+    assert_exactly_exempt(taken_over, exemptions)
 
 
 @pytest.mark.parametrize("release", RELEASES[2:], ids=lambda release: release.version, indirect=True)
-def test_linux_style_commands_are_not_taken_over_by_the_grammar(accepted, typed):
+def test_linux_style_commands_are_not_taken_over_by_the_grammar(release, accepted, typed):
     accepted_then = {tuple(line) for line, _, _ in accepted}
     newly_accepted = [line for words, line in typed.items() if words not in accepted_then and meaning_now(words)]
+    taken_over = [line for line in newly_accepted if linux_style_parameters(line) is not None]
 
-    assert [] == [
-        line for line in newly_accepted if linux_style_parameters(line) is not None and not has_slash_option(line)
-    ]
+    assert_exactly_exempt(taken_over, {"slash option": has_slash_option} if release.version == "0.3.0" else {})

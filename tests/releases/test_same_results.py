@@ -20,6 +20,7 @@ from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.format_versions import allowed_at_level, author_at_level
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
+from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.resources.resource_type import for_level
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.releases.released import RELEASES, released
@@ -104,6 +105,20 @@ def test_both_releases_reach_the_same_configuration(old_node, steps, base):
             config = replace(config, changes=codec.decode_config(expected).changes)
         assert codec.decode_config(expected) == config, proposal.update
         assert expected == codec.encode_config(config), proposal.update
+
+
+def test_only_0_2_0_numbers_a_quorum_change_differently(old_node):
+    """Shows that the exemption above is needed."""
+    level, old_apply = old_node
+    config = replace(laws.BASE, level=level, recent={})
+    quorum = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="1" * 16, sectors=25_600, generation=1)
+    proposal = laws.proposal(1, updates.SetQuorum(quorum=quorum, voters_version=config.voters_version))
+    proposal = replace(proposal, author=author_at_level(config, proposal.author))
+
+    expected = codec.decode_config(old_apply(config, codec.encode_proposal(proposal)))
+
+    assert expected.quorum.on_disk
+    assert (expected.changes != apply(config, proposal).config.changes) == (level == 1)
 
 
 @pytest.mark.parametrize("release", [each for each in RELEASES if each.level], ids=lambda each: each.version)
