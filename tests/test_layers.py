@@ -111,6 +111,8 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.model",
     "clussvc.api",
     "clussvc.compat.answers",
+    "clussvc.compat.details",
+    "clussvc.compat.replica_status",
     "clussvc.compat.win32",
     "clussvc.admin.client",
     "clussvc.admin.operations.client",

@@ -1,65 +1,117 @@
-"""Code acts on codes and fields, never on a sentence that the product wrote. Only ``clussvc.compat`` reads those."""
+"""Code acts on codes and fields, never on a sentence that the product wrote.
+
+Facts that a released format holds only as text are read in ``clussvc.compat``, and their wording must stay.
+"""
 
 from __future__ import annotations
 
-import ast
-import re
 from pathlib import Path
 
 import pytest
 
+from tests.sentence_searches import Sources
+
 ROOT = Path(__file__).resolve().parent.parent
-SENTENCE = re.compile(r"(\w+_)?because|message|reason|remedy|next_step|summary|tie|(\w+_)?problem")
-STRING_METHODS = {
-    "startswith", "endswith", "replace", "partition", "rpartition", "split", "rsplit", "removeprefix", "removesuffix",
-    "find", "index", "count",
+READERS = ("clussvc/compat/", "clussvc/model/resources/failures.py")
+"""The modules that may read sentences. The second defines the format of a stored failure."""
+IMPORTERS = "cluster_cli/importers/"
+"""They read the configuration of other products, and quote it in their messages."""
+
+KEYS = {"(ignored failure)", "class ", "probe ", "resource types", "unused link"}
+"""Keys of mappings, and their prefixes. They contain a space, but are not prose."""
+
+FOREIGN = {
+    "admin/transport.py": {"too large"},
+    "fencing/agents.py": {"Ignoring option"},
+    "resources/sdk/server_checks.py": {"file does", "unable to"},
+    "types/container/": {"'image not known' in error.message"},
+    "types/mariadb/": {"message: "},
+    "types/network/dns/": {"not found in Kerberos database"},
+    "types/ocf/paf.py": {"Latest checkpoint", "cluster state", "ending loc", "recovery ending"},
+    "types/postgresql/": {
+        " failed: ", " ok", "'is not paused' not in error.message", "Connection refused", "No space left",
+        "does not exist", "due to startup process failure", "in file", "is not paused", "shut down", "value was",
+    },
+    "types/printing/": {"on line"},
+    "types/script/": {"TypeError: open() got an unexpected keyword", "TypeError: open() takes 1 positional"},
+    "types/shares/": {"vfs objects"},
 }  # fmt: skip
-REGEX_METHODS = {"search", "match", "fullmatch", "findall", "finditer", "sub"}
+"""Phrases of other programs and libraries that also occur in a string of ours, by a part of the path."""
 
-EXCEPTIONS = {
-    "clussvc/global_update/audit_trail.py": "avoids repeating the author",
-    "clussvc/groups/planning/constraints/starts.py": "avoids repeating a reason",
-    "clussvc/resources/types/network/interface_check.py": "names the node in an error of the Linux adapters",
-    "clussvc/resources/types/container/container.py": "the words of podman",
-    "clussvc/resources/types/postgresql/pgbouncer/console.py": "the words of PgBouncer",
+PRESENTATION = {
+    # These avoid a repetition.
+    "deployment/": {"possible owners"},
+    "global_update/audit_trail.py": {"each not in record.because"},
+    "groups/planning/constraints/starts.py": {"reason in choice.because"},
+    "model/messages.py": {" Nothing was changed."},
+    "cluster_cli/commands/common.py": {"clussvc: "},
+    "cluster_cli/lab/main.py": {"lab: "},
+    # These fit a text into another sentence or a table.
+    "diagnostics/explain/placement.py": {"it ", "the "},
+    "diagnostics/resilience.py": {" is down"},
+    "patching/": {"crash loop: "},
+    "types/mirror/commands/": {"is "},
+    "types/network/interface_check.py": {
+        "this node",
+        "error.message.replace('this node', trial.node or 'this node', 1)",
+    },
+    "cluster_cli/output/overview.py": {"is "},
+    # This selects the lines of a dead process's output that are logged.
+    "monitor/client/post_mortem.py": {"everything was terminated", "the resource monitor"},
 }
-"""Files that may search a sentence, and why. No decision depends on the product's wording there."""
+"""Searches that only edit a text for display. No decision may depend on them."""
+
+NOT_WRITTEN = {"so none was made", "unexpected keyword argument"}
+"""Phrases that only an earlier release or Python writes."""
 
 
-def is_sentence(node):
-    if isinstance(node, ast.Name):
-        return node.id.endswith("because")
-    return isinstance(node, ast.Attribute) and SENTENCE.fullmatch(node.attr) is not None
+def own_phrases(sources):
+    return {search for search in sources.searches() if sources.writes(search.phrase)} | sources.field_searches
 
 
-def is_punctuation(node):
-    return isinstance(node, ast.Constant) and node.value == "."
-
-
-def parses_a_sentence(node):
-    if isinstance(node, ast.Compare):
-        return isinstance(node.ops[0], ast.In | ast.NotIn) and is_sentence(node.comparators[0])
-    if not isinstance(node, ast.Call) or not isinstance(node.func, ast.Attribute):
-        return False
-    if node.func.attr in STRING_METHODS and is_sentence(node.func.value):
-        return not all(map(is_punctuation, node.args))
-    return node.func.attr in REGEX_METHODS and any(map(is_sentence, node.args))
-
-
-def offenders(source):
-    return [ast.unparse(node) for node in ast.walk(ast.parse(source)) if parses_a_sentence(node)]
+def example(reader):
+    writer = 'PREFIX = "is the primary"\nstatus = f"{PREFIX} on timeline {number}"'
+    return Sources({"writer.py": writer, "reader.py": reader})
 
 
 @pytest.mark.parametrize(
-    "source", ["'x' in a.message", "a.because.startswith('x')", "re.search('x', a.reason)", "because.replace(a, b)"]
+    "reader",
+    [
+        "x.startswith('is the primary')",
+        "x['y'].endswith(('z', 'the primary'))",
+        "f().partition(f' on timeline {number}')",
+        "PREFIX not in x",
+        "x.removeprefix(writer.PREFIX + ':')",
+        "x == 'is the primary'",
+        "x in ('', 'is the primary')",
+        "match x:\n case 'is the primary': pass",
+        r"re.compile(r'\bon timeline (\d+)')",
+        "'x' in a.message",
+        "pattern.search(a.reason)",
+        "because.replace(a, b)",
+    ],
 )
-def test_the_rule_finds_each_form(source):
-    assert offenders(source)
+def test_the_rule_finds_each_form(reader):
+    assert own_phrases(example(reader))
 
 
-def test_only_the_compatibility_package_parses_sentences():
-    paths = (path for path in ROOT.glob("clus*/**/*.py") if path.parent.name != "compat")
-    by_file = {str(path.relative_to(ROOT)): offenders(path.read_text()) for path in paths}
+@pytest.mark.parametrize("reader", ["'Unknown directive' in x", "'primary' in x", "x == PREFIX", "x.split(' ')"])
+def test_the_rule_allows_foreign_text_and_codes(reader):
+    assert not own_phrases(example(reader))
 
-    assert {name: uses for name, uses in by_file.items() if uses and name not in EXCEPTIONS} == {}
-    assert [name for name in EXCEPTIONS if not by_file[name]] == []
+
+def test_only_the_readers_parse_sentences_and_their_phrases_are_still_written():
+    """One test, so that only one worker parses the source."""
+    sources = Sources({str(path.relative_to(ROOT)): path.read_text() for path in ROOT.glob("clus*/**/*.py")})
+    searches = {search for search in own_phrases(sources) if not search.path.startswith((*READERS, IMPORTERS))}
+    unlisted = set(searches)
+    unused = []
+    for place, phrases in [("", KEYS), *FOREIGN.items(), *PRESENTATION.items()]:
+        listed = {search for search in searches if place in search.path and search.phrase in phrases}
+        unlisted -= listed
+        unused += phrases - {search.phrase for search in listed}
+    read = {search.phrase for search in sources.searches() if search.path.startswith(READERS)}
+
+    assert sorted(unlisted) == []
+    assert unused == []
+    assert {phrase for phrase in read if not sources.writes(phrase)} == NOT_WRITTEN

@@ -10,6 +10,7 @@ from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid, ready_target
+from clussvc.compat.details import is_step_of
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
@@ -124,7 +125,7 @@ def _without_group(group: str, what_if: WhatIf) -> WhatIf:
     changes = tuple(each for each in what_if.changes if each.group != group)
     return replace(
         what_if,
-        steps=tuple(each for each in what_if.steps if not each.startswith(f"Group {group} would ")),
+        steps=tuple(each for each in what_if.steps if not is_step_of(group, each)),
         changes=changes,
         unchanged=max(0, what_if.unchanged - (changes == what_if.changes)),
         blocked=tuple(each for each in what_if.blocked if not each.startswith(f"{group}: ")),

@@ -43,6 +43,7 @@ from clussvc.comms.wire import (
     FrameKind,
     encode_frame,
 )
+from clussvc.compat.details import CLOSED_BY_PEER
 from clussvc.model.errors import ClusterError
 
 UNAUTHENTICATED_MAX = 64
@@ -478,9 +479,7 @@ class StreamTransport:
             self._check_identity(connection, peer.node_id)
             peer.certificate = connection.certificate
             await self._serve_outgoing(peer, connection)
-            self._record_failure(
-                peer, "connection.closed", f"{address} closed the connection; see the service log there"
-            )
+            self._record_failure(peer, "connection.closed", f"{address} {CLOSED_BY_PEER}; see the service log there")
         except ClusterError as error:
             self._record_failure(peer, "dial.wrong-identity", error.message)
         except (OSError, ssl.SSLError, TimeoutError) as error:

@@ -154,6 +154,11 @@ def nodes_of_request(record: Record) -> str:
 UNDO_CAUSE: Final = "undo of change "
 
 
+def is_undo(record: Record) -> bool:
+    """Return whether the event's cause or its author's reason marks it as part of an undo."""
+    return bool(undone_change(record)) or record.author.why.startswith(UNDO_CAUSE)
+
+
 def undone_change(record: Record) -> int:
     """Return the number of the change that this event undid, or 0 if it is not part of an undo."""
     match = re.fullmatch(rf"{UNDO_CAUSE}(\d+)", record.because) if record.author.who else None

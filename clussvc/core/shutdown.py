@@ -8,6 +8,7 @@ quorum, and their resources would be terminated instead of stopped cleanly.
 
 from __future__ import annotations
 
+from clussvc.compat.details import HANDED_OVER
 from clussvc.core.actions import FenceSelf, LogRecord, StopService
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
@@ -145,7 +146,7 @@ class StopSequence:
         elif not self._vote_still_needed(config):
             # Below level 2, only the usual reason marks a clean stop.
             is_last = config.all_stopping and config.level >= 2
-            because = "the whole cluster was shutting down" if is_last else "it handed its groups over"
+            because = "the whole cluster was shutting down" if is_last else HANDED_OVER
             if self._gave_up and config.level >= 2:
                 because = "it terminated the groups that it could not hand over"
             down = NodeDown(

@@ -20,10 +20,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.compat.details import is_clean_stop, is_crash_loop
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.failures import CRASH_LOOP, IGNORED_FAILURE, root_cause
+from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.states import NodePhase, NodeState, ResourceState
 from clussvc.model.view import LiveView
 
@@ -35,7 +36,7 @@ def is_current(view: LiveView) -> bool:
 
 def was_stopped(node: Node) -> bool:
     """Return whether a node is down after a clean stop. Below functional level 2, only the reason shows that."""
-    return not node.up and (node.stopped or node.down_because == "it handed its groups over")
+    return not node.up and (node.stopped or is_clean_stop(node.down_because))
 
 
 def node_state(node: Node, view: LiveView) -> NodeState:
@@ -138,7 +139,7 @@ def _as_failed(config: Config, resource: Resource) -> Resource | None:
         return replace(resource, state=ResourceState.FAILED, detail=resource.warnings[IGNORED_FAILURE])
     if resource.state is ResourceState.ONLINE or not resource.persistent_state:
         return None
-    if resource.detail.startswith(CRASH_LOOP):
+    if is_crash_loop(resource.detail):
         return replace(resource, state=ResourceState.FAILED)
     if all(each.recovered for each in resource.failures):
         return None

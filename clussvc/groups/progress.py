@@ -28,6 +28,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
+from clussvc.compat.details import is_crash_loop, is_restart_due, reports_waiting
 from clussvc.constraints.availability import may_be_running, stopping_dependents
 from clussvc.constraints.dependencies import closure, instances_or_self, is_wanted
 from clussvc.global_update.checks.eligibility import check_can_own
@@ -37,10 +38,7 @@ from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summa
 from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.failures import (
-    CRASH_LOOP,
     IGNORED_FAILURE,
-    RESTART_DUE,
-    WAITING_FOR,
     failed_operation,
     root_cause,
 )
@@ -142,7 +140,7 @@ def _of_settling(config: Config, group: Group) -> Progress:
     )
     programs = [resource for resource in members if resource.persistent_state and _is_unchecked(config, resource)]
     for program in programs:
-        if program.failures and (program.detail.startswith(CRASH_LOOP) or program.state is ResourceState.FAILED):
+        if program.failures and (is_crash_loop(program.detail) or program.state is ResourceState.FAILED):
             last = program.failures[-1]
             why = f"Resource '{program.name}' has failed on {config.node_name(last.node)} ({root_cause(last.detail)})."
             return Progress(stage=Stage.FAILED, why=why)
@@ -211,7 +209,7 @@ def _waits_for_retry(config: Config, resource: Resource) -> bool:
         return group.failover.resource == resource.id and next(untried, None) is None
     # An administrator who has raised RestartThreshold expects the slow restarts to be awaited too.
     is_expected = resource.restart_threshold > _QUICK_RESTARTS and counts[group.owned] <= resource.restart_threshold
-    return resource.detail.startswith(RESTART_DUE) and not is_expected
+    return is_restart_due(resource.detail) and not is_expected
 
 
 def _failed_resources(config: Config, status: GroupSummary) -> list[Resource]:
@@ -250,7 +248,9 @@ def _group_waits_for(status: GroupSummary) -> str:
 
 
 def _pending_reason(resource: Resource) -> str:
-    return resource.detail if resource.detail.startswith((WAITING_FOR, CRASH_LOOP)) else resource.state.value
+    return (
+        resource.detail if reports_waiting(resource.detail) or is_crash_loop(resource.detail) else resource.state.value
+    )
 
 
 def of_resource(config: Config, view: LiveView, resource: Resource, operation: Operation) -> Progress:

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.compat.details import STOPPING
 from clussvc.membership.regroup import RESTART_GRACE_MS
 from clussvc.model.config import Node
 from clussvc.model.states import NodePhase
@@ -227,7 +228,7 @@ class Admission:
 
     def handed_over(self, until_ms: int) -> None:
         """Enter STOPPING. The remaining resources must be terminated by ``until_ms``."""
-        self._transition(Trigger.HANDED_OVER, "it is stopping")
+        self._transition(Trigger.HANDED_OVER, STOPPING)
         self.until_ms = until_ms
 
     def ended(self) -> None:

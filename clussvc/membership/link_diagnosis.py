@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from clussvc.compat.details import is_closed_by_peer
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.links.description import NodeLabel, describe_cuts, find_cuts
 from clussvc.membership.node_health import NodeProbeResult
@@ -89,7 +90,7 @@ def diagnose_peer(
 
 def _key_mismatch(name: str, my_name: str, reason: str) -> LinkProblem | None:
     """Return a problem if a node sends no valid heartbeats and its TCP connection fails because of its keys."""
-    if "certificate" not in reason and "closed the connection" in reason:
+    if "certificate" not in reason and is_closed_by_peer(reason):
         # In TLS 1.3 the client finishes its handshake before the server has verified its certificate.
         # A service that stops or crashes closes the connection in the same way, so this is no proof.
         return LinkProblem(

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from http import HTTPStatus
 
+from clussvc.compat.details import STOPPING
 from clussvc.diagnostics.observed import observed
 from clussvc.model.config import Config, Group
 from clussvc.model.states import GroupState, NodePhase
@@ -33,7 +34,7 @@ def node_health(view: LiveView) -> HealthStatus:
     """Return 200 for a member that can act, and 503 otherwise."""
     if can_act(view):
         return HealthStatus(status=HTTPStatus.OK, because="This node is a member and can act.")
-    reason = f" ({view.note})" if view.note not in ("", "it is stopping") else ""
+    reason = f" ({view.note})" if view.note not in ("", STOPPING) else ""
     return HealthStatus(
         status=HTTPStatus.SERVICE_UNAVAILABLE,
         because=f"This node cannot act{reason}: it is {view.phase.value} and has {view.votes_held} of "

@@ -12,9 +12,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from clussvc.compat.details import pending_properties
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX, PropertyValue
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, PropertyValue
 from clussvc.model.operations import Operation
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
@@ -483,7 +484,7 @@ class Resource:
 
     def awaits_restart_for(self, name: str) -> bool:
         """Return whether a change of this private property waits for a restart of the running resource."""
-        return name in self.restart_pending.removeprefix(RESTART_PENDING_PREFIX).split(", ")
+        return name in pending_properties(self.restart_pending)
 
     @property
     def warning_messages(self) -> tuple[str, ...]:

@@ -13,20 +13,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
+from clussvc.compat.details import is_subnet_missing
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
-from clussvc.model.resources.failures import NO_INTERFACE_IN_SUBNET, NOT_IN_SUBNET
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.dependency import blocked_by, is_optional
 
 LEVEL: Final = 2
 IDLE_DETAIL: Final = "it is an alternative for other nodes"
 """The detail with which the owner reports an idle resource as Offline."""
-
-
-def is_subnet_missing(problem: str) -> bool:
-    """Return whether a failed start or readiness check of an address means that the node lacks its subnet."""
-    return NO_INTERFACE_IN_SUBNET in problem or NOT_IN_SUBNET in problem
 
 
 def dispensable(missing: Collection[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:

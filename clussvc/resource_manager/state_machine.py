@@ -26,9 +26,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
+from clussvc.compat.details import is_crash_loop, reports_waiting, without_crash_loop
 from clussvc.model.config import Resource
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
-from clussvc.model.resources.failures import CRASH_LOOP, RESTART_DUE, WAITING_FOR, root_cause
+from clussvc.model.resources.failures import CRASH_LOOP, RESTART_DUE, root_cause
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.phrases import shortened
 from clussvc.resource_manager import check_policy, restart_policy
@@ -155,7 +156,7 @@ class LocalResource:
             return ResourceState.ONLINE_PENDING, f"{RESTART_DUE}{self.last_failure}"
         if self.probation_ms and self.can_stop_cleanly:
             return ResourceState.ONLINE_PENDING, f"{CRASH_LOOP}{self.last_failure}"
-        is_waiting = self.state is ResourceState.ONLINE_PENDING and self.detail.startswith(WAITING_FOR)
+        is_waiting = self.state is ResourceState.ONLINE_PENDING and reports_waiting(self.detail)
         return self.state, self.detail if self.state is ResourceState.FAILED or is_waiting else ""
 
     def probation_end_ms(self, now_ms: int) -> int | None:
@@ -181,10 +182,10 @@ class LocalResource:
     def inherit_crash_loop(self, resource: Resource) -> None:
         """Continue a crash loop from the previous owner, whose runs took about as long as its failures lie apart."""
         last = resource.failures[-1] if resource.failures else None
-        if last is not None and not last.recovered and last.detail.startswith(CRASH_LOOP):
+        if last is not None and not last.recovered and is_crash_loop(last.detail):
             run_ms = (last.last_ms - last.first_ms) // max(last.count - 1, 1)
             self.probation_ms = min(2 * run_ms + PROBATION_MS_MIN, restart_policy.STABLE_AFTER_MS)
-            self.last_failure = last.detail.removeprefix(CRASH_LOOP)
+            self.last_failure = without_crash_loop(last.detail)
 
     def begin_online(self, epoch: int) -> None:
         """Record that the monitor is told to bring the resource online."""

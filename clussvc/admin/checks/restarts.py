@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
-from typing import Final
 
+from clussvc.compat.details import is_held
 from clussvc.groups.impact.values import Caution
 from clussvc.model.config import Config
 from clussvc.model.resources.failures import naming_node
 from clussvc.ports import ClusterAccess
 
-_HELD: Final = re.compile(r"\bis taken\b|\bin use\b|\balready\b")
-"""Problems that a running resource causes itself, by holding its port or its disk."""
-
 
 def without_own_claims(problems: Iterable[str]) -> list[str]:
     """Return the problems of a readiness check that a resource which runs on that node does not cause itself."""
-    return [problem for problem in problems if not _HELD.search(problem)]
+    return [problem for problem in problems if not is_held(problem)]
 
 
 def restart_cautions(access: ClusterAccess, before: Config, after: Config) -> Iterator[Caution]:

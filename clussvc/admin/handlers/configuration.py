@@ -292,8 +292,8 @@ class ConfigurationHandler(Handler):
             then, earlier_document(then, found, desired_states=desired_states), prune=False, gone=found.new
         )
         notes = [
-            f"The event history does not store the secret {each}; set it again if it has to change."
-            for each in found.secrets
+            f"The event history does not store the secret {name} of {object_name}; set it again if it has to change."
+            for object_name, name in found.secrets
         ]
         return named + changes, notes + found.notes
 

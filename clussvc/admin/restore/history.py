@@ -78,8 +78,8 @@ class EarlierState:
     """Objects that existed then and have been deleted."""
     renamed: dict[Key, str] = field(default_factory=dict)
     """The current name, by the name at that time."""
-    secrets: list[str] = field(default_factory=list)
-    """Secrets that have changed or were deleted with their object. The history does not store them."""
+    secrets: list[tuple[str, str]] = field(default_factory=list)
+    """The object and name of each secret that has changed or was deleted. The history does not store its value."""
     notes: list[str] = field(default_factory=list)
     """Other respects in which the earlier state cannot be reached."""
 
@@ -116,7 +116,7 @@ def _undo(found: EarlierState, change: ValueChange) -> None:
     if change.name == SECRET_PROPERTIES and change.new is not None:
         return  # A restore must not reveal what has been marked as secret since.
     if change.partial and (MASK in str(change.old) or (change.old is None and change.new == MASK)):
-        found.secrets.append(f"{change.name.removeprefix(PRIVATE)} of {change.object}")
+        found.secrets.append((change.object, change.name.removeprefix(PRIVATE)))
         found.values.get(key, {}).pop(change.name, None)
         return
     if change.partial and (MASK not in str(change.new) or len(str(change.old)) > TEXT_LENGTH_MAX):
@@ -181,7 +181,7 @@ def earlier_document(config: Config, found: EarlierState, *, desired_states: boo
     Existing objects are started or stopped only with ``desired_states``.
     """
     document: dict[str, Any] = {section: {} for section in SECTIONS}
-    lost = {each.rpartition(" of ")[2] for each in found.secrets}
+    lost = {object_name for object_name, _ in found.secrets}
     for (kind, name), values in found.values.items():
         exists = (kind, name) not in found.deleted
         entry = dict(_document_entries(config, kind, values, exists=exists))

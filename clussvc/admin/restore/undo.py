@@ -16,7 +16,7 @@ from clussvc.admin.document.layout import WISH
 from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.codec import to_plain
-from clussvc.compat.events import UNDO_CAUSE, undone_change
+from clussvc.compat.events import is_undo
 from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import KINDS
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
@@ -111,7 +111,7 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
         problem = f"This node's event history has no change by {who}."
     elif change is None:
         problem = f"The last command of {who} is not one that can be undone: {events[0].record.message}"
-    elif undone_change(change.record) or change.record.author.why.startswith(UNDO_CAUSE):
+    elif is_undo(change.record):
         problem = f"The last command of {who} was an undo (event {change.cursor})."
     else:
         return change.cursor
@@ -217,7 +217,7 @@ def _add_earlier_values(found: EarlierState, config: Config, each: _Touched, ite
     values = {name: old for name, old in each.old.items() if not _is_lost_secret(each, name)}
     if each.deleted:
         found.deleted.add(key)
-        found.secrets += [f"{name.removeprefix(PRIVATE)} of {key[1]}" for name in each.old if name not in values]
+        found.secrets += [(key[1], name.removeprefix(PRIVATE)) for name in each.old if name not in values]
     elif item is not None:
         now = to_plain(values_of(config, item))
         values |= {name: _merged(config, each, name, now.get(name)) for name in _SETS if name in values}

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import Plain, encoded, plain
+from clussvc.compat.details import STOPPING
 from clussvc.compat.events import undone_change
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.observed import node_state
@@ -68,7 +69,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return describe_all_maintenance(config)[:10]
     phase = "waiting to join" if view.phase is NodePhase.ASKING else view.phase.value
-    reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", "it is stopping") else ""
+    reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", STOPPING) else ""
     if view.tie:
         reason = " (it is breaking a tie; see 'cluster status')"
     if view.witness_tie:

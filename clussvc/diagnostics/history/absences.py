@@ -13,7 +13,6 @@ from clussvc.diagnostics.history.outages import Outage
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.service_log.lines import format_duration, format_time
-from clussvc.model.voting.missing_votes import QUORUM_LOST
 
 EVENTS: Final = (*LOSSES, "node.stopping", NODE_OUTAGE, CLUSTER_OUTAGE)
 """The events that the explanation needs."""
@@ -72,7 +71,7 @@ def describe_missing_nodes(outage: Outage, entries: Sequence[HistoryEntry]) -> l
     found += [
         (each.loss.began_ms, _describe_absent(each, entries))
         for name, each in absences.items()
-        if name not in silences and QUORUM_LOST not in each.own_reason
+        if name not in silences and not is_quorum_loss(each.own_reason)
         if is_whole or (name != outage.cause.object and each.loss.began_ms <= began_ms)
     ]
     lines = [f"  {format_time(at_ms)}: {text}" for at_ms, text in sorted(found)]
@@ -106,7 +105,7 @@ def _describe_silent(node: str, witness: str, absence: _Absence | None, *, went_
     is_known = went_on if absence is None else absence.back_ms is not None
     if not is_known:
         return f"{first} It is not yet known whether it crashed or is only cut off."
-    if absence is None or QUORUM_LOST in absence.own_reason:
+    if absence is None or is_quorum_loss(absence.own_reason):
         return f"{first} It kept running, so the network between them had failed or one of them was stalled."
     reported = f" It later reported that {absence.own_reason}." if absence.own_reason else ""
     return f"{first}{reported}{_describe_return(absence)}"

@@ -8,9 +8,9 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final
 
+from clussvc.compat.details import is_link_recovery
 from clussvc.compat.events import is_failover_for, is_forced_failure, is_requested_stop, is_unclean_stop
 from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH
-from clussvc.membership.links.description import RECOVERED
 from clussvc.model.outages.network import CUT_OFF
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.problems import Level, Problem, Subject
@@ -111,7 +111,7 @@ def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Itera
     for line in (each for each in lines if "cursor" not in each.fields and not is_requested_stop(each.message)):
         occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
     for (name, subject), events in occurrences.items():
-        times = [event for event in events if not event[2].startswith(RECOVERED)]
+        times = [event for event in events if not is_link_recovery(event[2])]
         if not times:
             continue
         threshold, symptom, remedy = KNOWN_PATTERNS.get(name, (0, "", ""))

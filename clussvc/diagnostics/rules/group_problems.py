@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
+from clussvc.compat.details import is_crash_loop, is_subnet_missing, reports_waiting
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
@@ -26,9 +27,7 @@ from clussvc.model.operations import Lock, find_holder
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.failures import (
-    CRASH_LOOP,
     IGNORED_FAILURE,
-    WAITING_FOR,
     NodeFailure,
     failed_operation,
     naming_node,
@@ -40,7 +39,7 @@ from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, REL
 from clussvc.nlb.balancers import host_warnings_of
 from clussvc.patching.report import patch_advice
 from clussvc.resource_manager import check_policy
-from clussvc.resource_manager.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
+from clussvc.resource_manager.alternatives import is_idle, permits_group, without_spares
 from clussvc.resource_manager.checkpoints import unsaved_warnings
 from clussvc.resource_manager.dependency import is_blocked_by
 from clussvc.resource_manager.known_types import find_type, is_type_missing
@@ -138,7 +137,7 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
 
 def _step_while_failing(config: Config, group: Group, resource: Resource, node: str) -> str:
     name = config.resources[resource.instance_of].name if resource.instance_of is not None else resource.name
-    is_restarting = resource.state is ResourceState.ONLINE_PENDING or resource.detail.startswith(CRASH_LOOP)
+    is_restarting = resource.state is ResourceState.ONLINE_PENDING or is_crash_loop(resource.detail)
     if is_restarting and not group.halted:
         return advice("It is being restarted. To find the cause:", "resource logs", {"node": node}, resource=name)
     intro = f"Fix the cause on {node}, then run:"
@@ -178,7 +177,7 @@ def _current_failures(snapshot: Snapshot, group: Group, resource: Resource) -> l
 
 
 def _is_waiting(resource: Resource) -> bool:
-    return resource.detail.startswith(WAITING_FOR)
+    return reports_waiting(resource.detail)
 
 
 def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:

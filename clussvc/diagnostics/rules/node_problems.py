@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from clussvc.compat.details import is_credential_rejected
 from clussvc.compat.reasons import health_fault
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
@@ -22,7 +23,7 @@ from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
 from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
-from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED, is_store_url
+from clussvc.model.voting.witness_url import is_store_url
 from clussvc.patching.report import patch_advice, paused_advice
 
 
@@ -210,7 +211,7 @@ def quorum_device_problems(snapshot: Snapshot) -> Iterator[Problem]:
         if not is_store_url(config.witness.path):
             repair = "Give it the same storage under that name as the other nodes"
         step = advice(f"{repair}, or choose another with 'cluster quorum set'. Then run:", "validate")
-        if CREDENTIAL_REJECTED in trouble:
+        if is_credential_rejected(trouble):
             step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
         yield of_node(node.name)(
             code="quorum-device-unusable",

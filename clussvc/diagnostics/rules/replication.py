@@ -6,11 +6,11 @@ on them. The replicas' own figures only add detail.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
+from clussvc.compat.replica_status import is_disconnected, lowered_settings, settings_pending_restart
 from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
@@ -43,9 +43,6 @@ REPLICA: Final = "replica"
 SPARE: Final = "is kept as a spare"
 """The exclusion of a replica that keeps up while the primary can take no further acknowledger."""
 CAUSES_MAX: Final = 4
-_PENDING_SETTINGS: Final = re.compile(r"a restart is pending to apply ([\w.]+(, [\w.]+)*)")
-"""The part of a PostgreSQL primary's status that names the server settings which it could not reload."""
-_LOWERED_SETTINGS: Final = re.compile(r"a switchover cannot lower ([\w.]+(, [\w.]+)*)")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -268,7 +265,7 @@ def _disconnected_exclusions(situation: Snapshot, service: Replication) -> Itera
     """Report replicas that need not be in sync, but should stream. A delayed one may not stream for its whole delay."""
     config = situation.config
     for each in service.replicas:
-        disconnected = each.exclusion and each.role == REPLICA and each.status.startswith(NOT_STREAMING)
+        disconnected = each.exclusion and each.role == REPLICA and is_disconnected(each.status)
         if disconnected and each.resource and not node_options(config, service.primary, each.node.id).delay_s:
             yield of_resource(config, each.resource)(
                 code="replica-not-streaming",
@@ -403,8 +400,7 @@ def _channel(config: Config, service: Replication, node: str) -> str:
 
 def pending_settings(replica: Replica) -> str:
     """Return the settings for which a primary needs a restart, or an empty string."""
-    found = _PENDING_SETTINGS.search(replica.status) if replica.role == PRIMARY else None
-    return found[1] if found else ""
+    return settings_pending_restart(replica.status) if replica.role == PRIMARY else ""
 
 
 def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
@@ -412,8 +408,9 @@ def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
         if pending := pending_settings(each):
             group = config.groups[service.primary.group].name
             cause, step = f"the server cannot reload {pending}", advice("Switch over:", "group move", group=group)
-            if lowered := _LOWERED_SETTINGS.search(each.status):
-                cause += f", and a switchover cannot lower {lowered[1]}"
+            lowered = lowered_settings(each.status)
+            if lowered:
+                cause += f", and a switchover cannot lower {lowered}"
                 step = restart_advice("Restart the primary on its node:", config, service.primary)
             yield of_resource(config, service.primary)(
                 code=RESTART_PENDING,

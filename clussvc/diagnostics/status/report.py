@@ -9,6 +9,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import encoded
+from clussvc.compat.replica_status import shows_progress
 from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.group_problems import is_serving
@@ -26,7 +27,6 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, agent_type
-from clussvc.model.resources.replicas import PROGRESS_MARK
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
@@ -194,7 +194,7 @@ def _instance_row(found: Assessment, instance: Group) -> InstanceHealth:
         row["candidate"] = replica.candidate
     if replica is not None and replica.exclusion:
         row["exclusion"] = replica.exclusion
-    if replica is not None and PROGRESS_MARK in replica.status:
+    if replica is not None and shows_progress(replica.status):
         row["progress"] = replica.status
     return row
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from clussvc.compat.details import pending_properties
 from clussvc.global_update.apply.states import set_ignored_failure
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import Accepted, Result, event_records, find_resource, with_resources
 from clussvc.global_update.updates import ReportReloadFailure, ReportResourceEvent, ResourcesStable, SetResourceWarning
 from clussvc.model.config import Config, ReloadFailure, Resource
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX, WARNINGS_MAX
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL, code_in
@@ -47,9 +48,7 @@ def _cleared(resource: Resource, node: str, key: str, former: str) -> tuple[Reco
     name = "resource.warning_cleared"
     if key != RESTART_PENDING_KEY:
         return _record(name, resource, node, "no longer reports", former, Severity.INFORMATION)
-    message = (
-        f"Resource {resource.name} no longer needs a restart to apply {former.removeprefix(RESTART_PENDING_PREFIX)}."
-    )
+    message = f"Resource {resource.name} no longer needs a restart to apply {', '.join(pending_properties(former))}."
     return event_records(name, message, kind="resource", subject=resource.name, because=former, node=node)
 
 

@@ -19,6 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from clussvc.compat.details import is_subnet_missing
 from clussvc.groups.change_reasons import start_reason, stop_reason
 from clussvc.groups.owner import unproven
 from clussvc.groups.owner.deleted import NO_DELETIONS, Deletions
@@ -30,7 +31,7 @@ from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_c
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
 from clussvc.resource_manager import check_policy
-from clussvc.resource_manager.alternatives import dispensable, is_subnet_missing, not_allowed_on
+from clussvc.resource_manager.alternatives import dispensable, not_allowed_on
 from clussvc.resource_manager.dependency import blocked_by, is_blocked_by
 from clussvc.resource_manager.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
 from clussvc.resource_manager.state_machine import LocalResource

@@ -207,8 +207,8 @@ def choose_target(
         reasons |= avoided
         chosen = _choice_text(hosting.outlook, group, cause, node, eligible, exclude)
         if elsewhere:
-            chosen = chosen.replace(" that can", f"{site_remark(config, group, node)} that can", 1)
-        what = f"{config.node_name(node)} is {chosen}{remark}"
+            chosen += site_remark(config, group, node)
+        what = f"{config.node_name(node)} is {chosen} that can take it{remark}"
     if victims := tuple(displaced.get(node, ())):
         what += f"; it displaces {', '.join(each.name for each in victims[:5])}"
     if node in network_failed:
@@ -331,18 +331,18 @@ def _spread(group: Group) -> int:
 def _choice_text(
     outlook: Outlook, group: Group, cause: MoveCause, node: NodeId, eligible: set[NodeId], exclude: frozenset[NodeId]
 ) -> str:
-    """Describe why the node was chosen."""
+    """Describe why the node was chosen, in words that precede "that can take it"."""
     walked = _starts_after_owner(outlook.config, group, cause)
     other = "other " if exclude else ""
     if node in group.preferred_owners:
         position = "next" if walked else f"first {other}".rstrip()
-        return f"the {position} preferred owner that can take it"
+        return f"the {position} preferred owner"
     if len(eligible) == 1:
-        return f"the only {other}node that can take it"
+        return f"the only {other}node"
     loads = {outlook.load[each][0] for each in eligible if each not in group.preferred_owners}
     if len(loads) > 1 and outlook.load[node][0] == min(loads) and outlook.config.level >= 2:
-        return "the least loaded node that can take it"
-    return "the next node that can take it" if walked else f"one of the {other}nodes that can take it"
+        return "the least loaded node"
+    return "the next node" if walked else f"one of the {other}nodes"
 
 
 def _no_candidate_text(reasons: dict[NodeId, str], exclude: frozenset[NodeId]) -> str:

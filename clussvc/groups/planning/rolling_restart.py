@@ -6,7 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
+from clussvc.compat.details import reports_waiting
+from clussvc.compat.replica_status import has_not_caught_up, is_disconnected
 from clussvc.constraints.dependencies import providers
 from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.replica_users import replicas_used_by
@@ -14,8 +15,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost
-from clussvc.model.resources.failures import IGNORED_FAILURE, WAITING_FOR, root_cause
-from clussvc.model.resources.replicas import NOT_STREAMING
+from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import (
     has_balancer,
@@ -188,7 +188,7 @@ def _step(
 def _awaited(resources: Iterable[Resource]) -> Iterator[str]:
     """Yield what the starting resources are waiting for, such as a readiness check with its last answer."""
     for resource in resources:
-        if resource.state is ResourceState.ONLINE_PENDING and resource.detail.startswith(WAITING_FOR):
+        if resource.state is ResourceState.ONLINE_PENDING and reports_waiting(resource.detail):
             yield f"{resource.name} is {resource.detail}"
 
 
@@ -293,8 +293,8 @@ def _is_last_host(farm: Farm, node: str) -> bool:
 
 
 def _is_disconnected(config: Config, primary: Resource, node: str) -> bool:
-    texts = (NOT_STREAMING, NOT_CAUGHT_UP.at_level(config.level))
-    return any(each.node == node and each.words.startswith(texts) for each in primary.standings)
+    statuses = [replica.words for replica in primary.standings if replica.node == node]
+    return any(is_disconnected(status) or has_not_caught_up(status, config.level) for status in statuses)
 
 
 def _is_wanted(config: Config, instance: Group) -> bool:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import assert_never
 
 from clussvc.compat.conditional import conditional
+from clussvc.compat.details import HANDED_OVER
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import resource_instances
@@ -376,7 +377,7 @@ def _finish_stops(simulation: _Simulation, unreachable: frozenset[NodeId]) -> No
     """Take down the nodes that were asked to stop, whether by this change or by an earlier one."""
     stopping = [node for node in simulation.config.nodes.values() if node.stopping]
     for node in stopping:
-        version, because = simulation.config.voters_version, "it handed its groups over"
+        version, because = simulation.config.voters_version, HANDED_OVER
         simulation.do(
             NodeDown(node=node.id, incarnation=node.incarnation, voters_version=version, because=because, stopped=True)
         )

@@ -15,9 +15,6 @@ from clussvc.model.view import Channel, LinkFault
 CLAUSES_MAX: Final = 4
 NAMES_MAX: Final = 5
 
-RECOVERED: Final = "A link fault has ended"
-"""The start of the event about the end of a fault."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeLabel:

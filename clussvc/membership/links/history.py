@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 from typing import Final
 
-from clussvc.membership.links.description import RECOVERED, Labels, find_cuts, node_names
+from clussvc.compat.details import LINK_RECOVERED
+from clussvc.membership.links.description import Labels, find_cuts, node_names
 from clussvc.membership.links.working_set import Durations
 from clussvc.model.ids import NodeId
 from clussvc.model.view import LinkFault
@@ -39,7 +40,7 @@ class LinkHistory:
         events = []
         for cut in find_cuts(labels, (fault for fault in self._reported if fault.link in ended)):
             name, peers = labels[cut.node].name, node_names(labels, cut.peers)
-            events.append((cut.node, f"{RECOVERED}: {name} communicates with {peers} again"))
+            events.append((cut.node, f"{LINK_RECOVERED}: {name} communicates with {peers} again"))
         self._reported = [fault for fault in self._reported if fault.link not in ended and fault.link <= labels.keys()]
         for cut in find_cuts(labels, (fault for fault in faults if fault.link not in known)):
             if any(fault.duration_ms >= RECORD_AFTER_MS for fault in cut.faults):

@@ -8,7 +8,8 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.model.resources.durability import REMARK_PREFIX, Durability, NodeOptions, node_list
+from clussvc.compat.replica_status import durability_remark
+from clussvc.model.resources.durability import Durability, NodeOptions, node_list
 from clussvc.replication.commands.replicas import POLL_INTERVAL_S, Replicas
 from clussvc.replication.operations.replica_set import failure
 from cluster_cli.commands import preview
@@ -217,10 +218,9 @@ def _is_effective(replicas: Replicas, values: Mapping[str, Any]) -> bool:
     """Return whether the primary's status shows this mode."""
     (resource,) = replicas.session.call(api.resource.status(replicas.primary))
     text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
-    shown = "".join(each for each in text.split("; ") if each.startswith(REMARK_PREFIX))
     if _distant(replicas, values) & {each["name"] for each in replicas.nodes if each["in_sync"]}:
         return False
-    return resource["state"] == "Online" and text.startswith("is the primary") and shown == Durability.of(values).remark
+    return resource["state"] == "Online" and durability_remark(text) == Durability.of(values).remark
 
 
 def _await_mode(replicas: Replicas, values: Mapping[str, Any]) -> None:

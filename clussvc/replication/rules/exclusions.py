@@ -9,7 +9,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.sites import same_site
-from clussvc.resource_manager.alternatives import group_owners
+from clussvc.replication.rules.possible_owners import impossible_owners
 from clussvc.resource_manager.known_types import find_type
 
 IN_ANOTHER_SITE: Final = "is in another site, for which commits do not wait"
@@ -33,15 +33,13 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
     """Return the nodes that are deliberately out of sync, each with words that follow "the replica on NODE"."""
     if not has_modes(config, primary):
         return {}
-    limits = [
-        owners for each in config.resources_of(primary.group) if (owners := group_owners(config, each)) is not None
-    ]
+    barred = impossible_owners(config, primary)
     found, distant = {}, _distant_nodes(config, primary)
     for node in config.nodes:
         options = node_options(config, primary, node)
         if options.promotion_ban:
             found[node] = options.promotion_ban
-        elif any(node not in limit for limit in limits):
+        elif node in barred:
             found[node] = f"is never promoted, because its node is not a possible owner of {primary.name}"
         elif options.never_synchronous and not primary.private.get("Asynchronous"):
             found[node] = "is never synchronous"

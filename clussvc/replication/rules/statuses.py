@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
+from clussvc.compat.replica_status import IS_PRIMARY
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.replication.rules.replica_lag import ReplicationProgress
 
@@ -13,7 +14,8 @@ from clussvc.replication.rules.replica_lag import ReplicationProgress
 class Wording:
     """A service's own terms in statuses and warnings."""
 
-    primary: str = "is the primary"
+    primary: str = IS_PRIMARY
+    """It must start with the default, by which commands recognise the status of a primary."""
     streams: str = "streams from the primary"
     writes: str = "writes"
     replay_advice: str = "Check the server and the long queries there"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from clussvc.model.resources.durability import DELAYED
+from clussvc.compat.replica_status import is_delayed
 from clussvc.replication.rules.replica_lag import REPLAY_TIMEOUT_MS, ReplayWatch, ReplicationProgress
 from clussvc.replication.rules.statuses import Wording, describe_replica
 from clussvc.resources.types.base import Resource
@@ -61,9 +61,7 @@ class ReplicaAlerts:
 
     def check_replay(self, positions: Mapping[str, tuple[int, int]], wording: Wording, now_ms: int) -> None:
         """Warn of replicas that do not replay. ``positions`` has the received and the replayed position."""
-        positions = {
-            node: each for node, each in positions.items() if not self.excluded.get(node, "").startswith(DELAYED)
-        }
+        positions = {node: each for node, each in positions.items() if not is_delayed(self.excluded.get(node, ""))}
         for node in self._replay.keys() - positions.keys():
             del self._replay[node]
             self._resource.clear_warning(f"replay {node}")

@@ -52,6 +52,7 @@ from clussvc.api.requests import plain
 from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
+from clussvc.compat.details import reports_waiting
 from clussvc.compat.jobs import DISK_CHECK_TOPIC, JOB_TOPICS, answer_disk_check
 from clussvc.deployment.handler.node_queries import (
     CHECK_NOW,
@@ -77,7 +78,6 @@ from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.records import GAP
-from clussvc.model.resources.failures import WAITING_FOR
 from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
@@ -386,7 +386,7 @@ class NodeQueries:
 
 def _is_running(resource: Resource) -> bool:
     """Return whether a resource may be using its own port, which is not so if it keeps failing to start."""
-    has_failed = resource.detail and not resource.detail.startswith(WAITING_FOR)
+    has_failed = resource.detail and not reports_waiting(resource.detail)
     failing = has_failed or any(not each.recovered for each in resource.failures)
     return resource.state is ResourceState.ONLINE or (resource.state.pending and not failing)
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
+from clussvc.compat.details import fails_alone
 from clussvc.compat.win32 import Win32
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
@@ -70,7 +71,7 @@ def status(
     for one in (row for shown in rows for row in shown["instances"] or (shown,)):
         if one["state"] == "Failed" and one["detail"]:
             session.note(f"Resource '{one['name']}' failed on {one['node']}: {root_cause(one['detail'])}.")
-            if FAILS_ALONE in one["detail"]:
+            if fails_alone(one["detail"]):
                 session.note(f"Resource '{one['name']}' stays failed: {FAILS_ALONE}.")
         if failure := one.get("reload_failure"):
             session.note(f"Resource '{one['name']}' {failure}.")

@@ -166,6 +166,15 @@ def test_undoing_the_start_of_a_deletion_reverts_its_steps_and_no_later_change(s
     assert shop.group("SPARE").description == "later"
 
 
+def test_a_resource_without_its_secret_stays_offline_whatever_its_name(shop):
+    made(shop, "res APP /priv CurrentDirectory=/first /secret:CurrentDirectory")
+    made(shop, 'res APP /rename:"Copy of APP"')
+    deleted = made(shop, 'res "Copy of APP" /delete')
+
+    assert "the secret CurrentDirectory of Copy of APP" in shop(f"/undo:{deleted}")
+    assert not shop.resource("Copy of APP").persistent_state
+
+
 def test_secrets_are_neither_guessed_nor_revealed(shop):
     marked = made(shop, "res APP /priv CurrentDirectory=/first /secret:CurrentDirectory")
     changed = made(shop, "res APP /priv CurrentDirectory=/second")

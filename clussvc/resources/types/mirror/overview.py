@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc.compat.replica_status import is_mirror_in_sync
 from clussvc.global_update.instances import replicas_of
 from clussvc.groups.mirrors import mirror_size
 from clussvc.model.config import Config, Resource
@@ -57,7 +58,7 @@ def _end(config: Config, disk: Resource, name: str, path: str, address: str) -> 
         role = "owner" if is_online and config.groups[disk.group].owned == node.id else "standby"
         status = "is in sync" if in_sync else "is out of sync"
         # The owner's report follows a change of the set.
-        is_current = reported is not None and (role == "owner" or reported.words.startswith("is in sync") == in_sync)
+        is_current = reported is not None and (role == "owner" or is_mirror_in_sync(reported.words) == in_sync)
         if reported is not None and ((is_online and is_current) or reported.fitness < 0):
             status, behind = reported.words, mirror_size(disk) - max(reported.fitness, 0)
         elif in_sync:

@@ -6,6 +6,7 @@ import shlex
 import time
 from typing import Final
 
+from clussvc.compat.replica_status import IN_SYNC
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import PROGRESS_MARK, ReplicaStatus
 from clussvc.model.suggestions import command
@@ -219,9 +220,9 @@ class MirrorOwner:
         left, device = state.out_of_sync_bytes, self._mirror.device
         self._resync_bytes = max(self._resync_bytes, left) if state.resyncing else 0
         if state.verifying:
-            return f"is in sync, and is being verified: {device.verified_percent() or 0}{PROGRESS_MARK}"
+            return f"{IN_SYNC}, and is being verified: {device.verified_percent() or 0}{PROGRESS_MARK}"
         if in_sync:
-            return "is in sync"
+            return IN_SYNC
         if state.resyncing:
             percent = 100 - 100 * left // self._resync_bytes if self._resync_bytes else 0
             return f"is being resynchronised: {percent}{PROGRESS_MARK}, {format_size(left)} left"

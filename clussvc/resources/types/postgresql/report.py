@@ -9,6 +9,7 @@ from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication,
 from clussvc.model.config import Config
 from clussvc.model.states import ResourceState
 from clussvc.replication.rules.exclusions import IN_ANOTHER_SITE, node_options
+from clussvc.replication.rules.possible_owners import impossible_owners
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import DatabaseServer, DatabaseStatus
@@ -66,9 +67,11 @@ def _node_row(config: Config, service: Replication, replica: Replica) -> Databas
     figures, options = replica.figures, node_options(config, service.primary, replica.node.id)
     version, position = figures.get("server_version"), figures.get("position")
     delay_ms = 1000 * options.delay_s or figures.get("delay_ms", 0)
+    is_excluded = bool(replica.exclusion) and not options.delay_s
+    is_barred = is_excluded and replica.node.id in impossible_owners(config, service.primary)
     notes = {
         f"delayed by {delay_ms / 1000:.10g} s": delay_ms,
-        "never promoted": options.never_promoted or replica.exclusion.startswith("is never promoted"),
+        "never promoted": options.never_promoted or is_barred,
         "never synchronous": options.never_synchronous,
         "other site": replica.exclusion == IN_ANOTHER_SITE,
         "restart pending": pending_settings(replica),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from clussvc.compat.replica_status import CANNOT_LOWER, RESTART_PENDING
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, PENDING
 from clussvc.resources.types.postgresql.server.connection import Row
 
@@ -25,9 +26,9 @@ from pg_settings as used where pending_restart order by name
 def remarks(run_query: Callable[[str], list[Row]], *, unlogged: bool = False) -> Iterator[str]:
     """Yield notes on the primary for administrators."""
     if pending := run_query(PENDING)[0][0]:
-        yield f"a restart is pending to apply {pending}"
+        yield f"{RESTART_PENDING}{pending}"
         if lowered := [name for name, used, wanted in run_query(PENDING_VALUES) if _is_lowered(name, used, wanted)]:
-            yield f"a switchover cannot lower {', '.join(lowered)}"
+            yield f"{CANNOT_LOWER}{', '.join(lowered)}"
     if unlogged:
         yield "it has unlogged tables, which every move, restart and failover empties"
     for name, lost in run_query(HEAVY_SLOTS):

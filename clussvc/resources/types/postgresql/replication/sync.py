@@ -26,6 +26,7 @@ import time
 from collections.abc import Callable, Collection, Iterable
 from typing import ClassVar, Final
 
+from clussvc.compat.replica_status import IS_PRIMARY
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.replication.rules.durability import CommitRule
@@ -175,7 +176,7 @@ class SyncStandbyManager(SyncSetKeeper):
         ((timeline, self._system),) = self.query(IDENTITY)
         self._timeline = int(timeline[:8], 16)
         self.wording = Wording(
-            primary=f"is the primary on timeline {self._timeline}",
+            primary=f"{IS_PRIMARY} on timeline {self._timeline}",
             streams=f"streams timeline {self._timeline}",
             writes="WAL",
             replay_advice="Check pg_is_wal_replay_paused() and the long queries there",
