@@ -1,1 +1,1 @@
-"""What earlier releases froze: their sentences, the facts inside stored sentences, and the rules of old levels."""
+"""What others froze: the sentences, stored facts and rules of earlier releases, and the error numbers of Windows."""

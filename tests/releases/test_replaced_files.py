@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from clussvc import __version__
-from cluster_cli.lab.lab import REPOSITORY, Lab, Node, eventually
+from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.releases.released import RELEASES, released
 from tests.releases.test_running_operations import lines_of, start_application, write_program
@@ -74,7 +74,7 @@ def test_services_keep_working_after_a_patch_run_has_replaced_their_files(direct
         succeed(first, *patch)
         assert {node.release.readlink() for node in lab.nodes} == {after}
         succeed(first, "deploy", "set", "App", f"CommandLine={program} v2")
-        address = ("/type:IP Address", "/priv", "Address=10.77.0.100", "SubnetMask=255.255.255.0")
+        address = ("/type:IP Address", "/priv", f"Address={VIP}", "SubnetMask=255.255.255.0")
         cluster.command("group", "LATE", "/create")
         cluster.command("res", "Late Address", "/create", "/group:LATE", *address)
         cluster.command("group", "LATE", f"/online:{first.name}", "/wait:60")
