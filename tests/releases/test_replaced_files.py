@@ -91,4 +91,4 @@ def test_services_keep_working_after_a_patch_run_has_replaced_their_files(direct
 
         assert {line.split()[1] for line in lines_of(cluster, "starts")[-3:]} == {"v3"}
         assert set(cluster.resource_states(on=others[0]).values()) == {"Online"}
-        assert {cluster.query("/version", on=node)["version"] for node in others} == {version}
+        assert all(cluster.query("/version", on=node)["version"].startswith(version) for node in others)

@@ -190,7 +190,7 @@ def _request(access: ClusterAccess, run: Operation, path: Path) -> JobRequest:
 
 
 def _launch(path: Path, unit: str) -> str:
-    argv = [sys.executable, "-m", "clussvc.patching.node.job_main", str(path)]
+    argv = [sys.executable, "-m", "clussvc.service.patching.job_main", str(path)]
     if not unit:
         process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, start_new_session=True)
         threading.Thread(target=process.wait, name="job", daemon=True).start()

@@ -1,4 +1,4 @@
-"""Former path of :mod:`clussvc.patching.node.job_main`."""
+"""Former path of :mod:`clussvc.patching.node.job_main`. Every release starts this name, which survives a downgrade."""
 
 import runpy
 
