@@ -7,6 +7,7 @@
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 venv=$root/.venv
 stamp=$venv/.made-from
+tools_stamp=$venv/.tools-made-from
 
 # The accessibility checker of the browser tests. Debian does not package it, so script/setup-system uses npm.
 axe_core=/usr/local/lib/node_modules/axe-core/axe.min.js
@@ -270,6 +271,12 @@ offer_packages() { # Installs the missing packages $2 with "script/setup-system 
     [[ $answer == [nN]* ]] || "$root/script/setup-system" "$1" || say "${0##*/}: continuing without them"
 }
 
+check_namespaces() { # Fails, with the reason and the remedy, if this user cannot create namespaces. It needs no .venv.
+    local python=$venv/bin/python
+    is_python "$python" || python=$(find_python)
+    (cd "$root" && "$python" -B -m cluster_cli.lab.sandbox "${0##*/}")
+}
+
 # --- The virtual environment ----------------------------------------------------------------------------------------
 
 made_from() { # Prints a hash of the inputs of .venv.
@@ -289,20 +296,35 @@ is_compiled() { # Succeeds if every library of "ext-modules" in pyproject.toml e
 
 is_set_up() { [[ -r $stamp && $(<"$stamp") == "$(made_from)" ]] && is_compiled; }
 
-set_up() { # Creates or updates .venv and the C extension.
+has_tools() { [[ -r $tools_stamp && $(<"$tools_stamp") == "$(<"$stamp")" ]]; }
+
+set_up() { # Creates or updates .venv, with the product and the development tools.
+    set_up_product
+    change_venv has_tools install_tools
+}
+
+set_up_product() { # Creates or updates .venv, with only the product and its C extension.
     make_venv
     # Compile as an installation does. With PYTHONDONTWRITEBYTECODE, every process would otherwise start twice as slowly.
     (cd "$root" && "$venv/bin/python" -m compileall -qq clussvc cluster_cli) || true
 }
 
 make_venv() {
+    check_machine
+    change_venv is_set_up build_venv
+}
+
+check_machine() { # Exits if a program that the setup needs is missing.
     local missing
     if [[ -n ${CLUSSVC_PYTHON:-} ]] && ! is_python "$CLUSSVC_PYTHON"; then
         fail "CLUSSVC_PYTHON=$CLUSSVC_PYTHON is not a working Python 3.11 or newer; unset it or choose another"
     fi
     mapfile -t missing < <(missing_tools; is_set_up || missing_for_building)
     need_packages "${missing[@]}"
-    is_set_up && return
+}
+
+change_venv() { # Runs the function $2, unless the function $1 succeeds.
+    "$1" && return
     [[ -w $root ]] || fail "$root is not writable by $(id -un); clone the repository as this user"
     if [[ -e $venv && ! -w $venv ]]; then
         fail "$venv belongs to another user (created with sudo?); remove it with: sudo rm -rf $venv"
@@ -310,10 +332,24 @@ make_venv() {
     # Only one setup runs at a time. Locking the directory avoids a lock file.
     exec 9<"$root/script"
     flock 9
-    if ! is_set_up; then
-        build_venv
+    if ! "$1"; then
+        "$2"
     fi
     exec 9<&-
+}
+
+pip_install() {
+    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --constraint requirements.lock "$@") ||
+        fail "cannot install the Python packages; see pip's errors above, then run the command again"
+}
+
+install_tools() { # Installs the extra "dev" by its packages, because ".[dev]" would build the extension again.
+    local tools
+    say "Installing the development tools (once) ..."
+    mapfile -t tools < <("$venv/bin/python" -c 'import sys, tomllib
+print(*tomllib.load(sys.stdin.buffer)["project"]["optional-dependencies"]["dev"], sep="\n")' <"$root/pyproject.toml")
+    pip_install "${tools[@]}"
+    cp "$stamp" "$tools_stamp"
 }
 
 build_venv() {
@@ -324,12 +360,10 @@ build_venv() {
         say "Creating .venv with $python ($("$python" -V 2>&1)) ..."
         "$python" -m venv --clear "$venv" || fail "cannot create $venv; see the errors above"
     fi
-    say "Installing the Python packages and building the extension (once; a minute or two) ..."
+    say "Installing clussvc and building its extension (once) ..."
     # Prefer a plain .pth entry: setuptools' editable finder adds 20 ms to every start of Python.
     [[ $("$venv/bin/python" -m pip install --help) != *--config-settings* ]] || plain=(--config-settings editable_mode=compat)
-    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --constraint requirements.lock \
-        --editable '.[dev]' "${plain[@]}") ||
-        fail "cannot install the Python packages; see pip's errors above, then run the command again"
+    pip_install --editable . "${plain[@]}"
     "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
     is_compiled || fail "a library in clussvc/native was not built; remove $venv, then run the command again"
     made_from >"$stamp.new"

@@ -2,6 +2,9 @@
 
 Nothing created inside is visible to the rest of the host or can conflict with it, and the kernel removes everything
 however the sandbox exits. Unprivileged users enter it through a user namespace.
+
+As a program, this module only checks the machine. The scripts run it before they install anything, so it must not
+import a third-party library.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ from typing import Final
 from clussvc.linux.host.distribution import detect
 
 UNSHARE: Final = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc")
+SYSCTL: Final = Path("/proc/sys")
 NEEDED: Final = ("ip", "unshare", "nsenter", "setpriv", "mount")
 
 PREFLIGHT: Final = (
@@ -43,22 +47,33 @@ temporary directory.
 """
 
 
+def find_obstacle() -> str | None:
+    """Return why this user cannot create the sandbox, with the remedy, or None."""
+    missing = [program for program in (*NEEDED, "bash") if shutil.which(program) is None]
+    if missing:
+        command = detect().install_command("iproute2", "util-linux")
+        return f"missing programs: {', '.join(missing)}; install them with '{command}'"
+    preflight = subprocess.run([*_unshare(), "bash", "-c", PREFLIGHT], capture_output=True, text=True, check=False)
+    if preflight.returncode:
+        return _explain_failure(preflight.stderr.strip())
+    return None
+
+
+def _unshare() -> tuple[str, ...]:
+    return UNSHARE if os.geteuid() == 0 else (*UNSHARE, "--user", "--map-root-user")
+
+
 def run_sandboxed(module: str, arguments: Sequence[str]) -> int:
     """Run a Python module in the sandbox and return its exit status. If that is impossible, print why and return 1."""
     # An unprivileged user's PATH may not include the directory of ip(8).
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
-    if missing := [program for program in (*NEEDED, "bash") if shutil.which(program) is None]:
-        command = detect().install_command("iproute2", "util-linux")
-        print(f"demo: missing programs: {', '.join(missing)}; install them with '{command}'", file=sys.stderr)
-        return 1
-    unshare = [*UNSHARE, *(() if os.geteuid() == 0 else ("--user", "--map-root-user"))]
-    preflight = subprocess.run([*unshare, "bash", "-c", PREFLIGHT], capture_output=True, text=True, check=False)
-    if preflight.returncode:
-        print(_explain_failure(preflight.stderr.strip()), file=sys.stderr)
+    obstacle = find_obstacle()
+    if obstacle:
+        print(f"demo: {obstacle}", file=sys.stderr)
         return 1
     # Keep the data outside the sandbox, so that commands in another terminal can reach the sockets.
     with tempfile.TemporaryDirectory(prefix="clussvc-demo.", ignore_cleanup_errors=True) as directory:
-        return _run([*unshare, "bash", "-c", INSIDE, sys.executable, module, *arguments], directory)
+        return _run([*_unshare(), "bash", "-c", INSIDE, sys.executable, module, *arguments], directory)
 
 
 def _run(command: list[str], directory: str) -> int:
@@ -80,7 +95,7 @@ def _run(command: list[str], directory: str) -> int:
 def _explain_failure(why: str) -> str:
     """Return a message that explains why namespaces cannot be created, with the remedy."""
     who = getpass.getuser()
-    lines = [f"demo: user {who} cannot create namespaces with network interfaces: {why or 'no reason given'}"]
+    lines = [f"user {who} cannot create namespaces with network interfaces: {why or 'no reason given'}"]
     if os.geteuid() == 0:
         lines.append("A container must be started with all capabilities (docker: --privileged).")
         return "\n".join(lines)
@@ -89,8 +104,14 @@ def _explain_failure(why: str) -> str:
         ("kernel/unprivileged_userns_clone", "0", "The kernel forbids this for unprivileged users"),
         ("user/max_user_namespaces", "0", "The kernel forbids this for all users"),
     ):
-        setting = Path("/proc/sys") / path
+        setting = SYSCTL / path
         if setting.exists() and setting.read_text().strip() == value:
             lines.append(f"{reason} ({path.replace('/', '.')}={value}).")
             break
     return "\n".join([*lines, "Run it as root instead."])
+
+
+if __name__ == "__main__":
+    problem = find_obstacle()
+    if problem:
+        sys.exit(f"{sys.argv[1]}: {problem}")

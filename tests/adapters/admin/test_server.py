@@ -542,6 +542,8 @@ def test_newest_returns_the_requested_number_of_events_in_order(local: ClusterCl
 @pytest.mark.namespaces
 def test_the_socket_stays_private_if_the_user_namespace_lacks_the_operators_group(tmp_path: Path) -> None:
     """An ordinary user's demo runs in such a namespace, and the package creates the group."""
+    if subprocess.run(["unshare", "--map-root-user", "true"], check=False).returncode:
+        pytest.skip("this user may not create user namespaces")
     program = (
         "import pathlib, sys; from clussvc.admin import server; server.operators_gid = lambda: 4242;"
         "server._listen_unix(pathlib.Path(sys.argv[1])).close()"

@@ -1,8 +1,15 @@
-"""The scripts rebuild a clone that lacks one of the compiled libraries."""
+"""The scripts check the machine before they install, and rebuild a clone that lacks a compiled library."""
 
+import os
+import shutil
 import subprocess
+import sys
 import tomllib
 from pathlib import Path
+
+import pytest
+
+from cluster_cli.lab import sandbox
 
 ROOT = Path(__file__).parents[3]
 
@@ -24,3 +31,33 @@ def test_every_library_is_required(tmp_path):
         each.unlink()
         assert not is_set_up(), each
         each.touch()
+
+
+@pytest.fixture
+def forbidden_namespaces(tmp_path, monkeypatch):
+    unshare = tmp_path / "unshare"
+    unshare.write_text("#!/bin/sh\necho 'write failed /proc/self/uid_map' >&2\nexit 1\n")
+    unshare.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}:/usr/sbin:/sbin")
+
+
+def test_the_demo_checks_namespaces_before_it_installs(tmp_path, monkeypatch, forbidden_namespaces):
+    shutil.copytree(ROOT / "script", tmp_path / "script")
+    for package in ("clussvc", "cluster_cli"):
+        (tmp_path / package).symlink_to(ROOT / package)
+    monkeypatch.setenv("CLUSSVC_PYTHON", os.path.realpath(sys.executable))
+
+    done = subprocess.run([tmp_path / "script/demo"], capture_output=True, text=True, check=False)
+
+    assert done.returncode == 1
+    assert "cannot create namespaces" in done.stderr
+    assert not (tmp_path / ".venv").exists()
+
+
+def test_the_restriction_of_ubuntu_is_named(tmp_path, monkeypatch, forbidden_namespaces):
+    (tmp_path / "kernel").mkdir()
+    (tmp_path / "kernel/apparmor_restrict_unprivileged_userns").write_text("1\n")
+    monkeypatch.setattr(sandbox, "SYSCTL", tmp_path)
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+
+    assert "kernel.apparmor_restrict_unprivileged_userns=1" in sandbox.find_obstacle()
