@@ -7,6 +7,8 @@ import re
 from collections import defaultdict
 from typing import NamedTuple
 
+from tests import syntax_trees
+
 STRING_METHODS = {
     "startswith", "endswith", "replace", "partition", "rpartition", "split", "rsplit", "removeprefix", "removesuffix",
     "find", "rfind", "index", "rindex", "count",
@@ -35,7 +37,7 @@ class Sources:
         self._needles = []
         self._texts = []
         for path, source in sources.items():
-            self._read(path, ast.parse(source))
+            self._read(path, syntax_trees.parse(source))
         self._written = "\0".join(self._texts)
 
     def writes(self, phrase):

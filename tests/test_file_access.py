@@ -12,6 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from tests import syntax_trees
+
+pytestmark = syntax_trees.shares_trees
+
 ROOT = Path(__file__).resolve().parent.parent
 CHECKED = (
     *sorted(
@@ -54,7 +58,7 @@ DIRECTORY_OPTIONS = ("cwd", "dir")
 
 def imported_names(tree):
     names = {}
-    for node in ast.walk(tree):
+    for node in syntax_trees.nodes_of(tree):
         if isinstance(node, ast.Import):
             names |= {alias.asname: alias.name for alias in node.names if alias.asname}
         elif isinstance(node, ast.ImportFrom):
@@ -95,11 +99,11 @@ def uses_a_name(call, imported):
 
 def unguarded_calls(source):
     """Return the line number and the text of each unexplained call that uses a path by name."""
-    tree = ast.parse(source)
+    tree = syntax_trees.parse(source)
     imported = imported_names(tree)
     lines = ["", *source.splitlines()]
     calls = []
-    for node in ast.walk(tree):
+    for node in syntax_trees.nodes_of(tree):
         if not isinstance(node, ast.Call) or not uses_a_name(node, imported):
             continue
         above = lines[node.lineno - 1].strip()

@@ -15,6 +15,10 @@ from typing import NamedTuple
 
 import pytest
 
+from tests import syntax_trees
+
+pytestmark = syntax_trees.shares_trees
+
 ROOT = Path(__file__).resolve().parent.parent
 CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 
@@ -176,7 +180,7 @@ class Imports(NamedTuple):
 def imports(path: Path) -> Imports:
     """Return every module that the file imports anywhere."""
     found = Imports(set(), set())
-    pending = [(ast.parse(path.read_bytes()), found.at_run_time)]
+    pending = [(syntax_trees.parse(path.read_text()), found.at_run_time)]
     while pending:
         node, modules = pending.pop()
         if isinstance(node, ast.Import):

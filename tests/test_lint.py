@@ -16,6 +16,8 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from tests import syntax_trees
+
 ROOT = Path(__file__).resolve().parent.parent
 SOURCE = ("clussvc", "cluster_cli", "resource_scripts")
 MODULES_PER_DIRECTORY_MAX = 22
@@ -36,6 +38,7 @@ def test_linter_passes(arguments):
     assert_succeeds(sys.executable, "-m", *arguments)
 
 
+@pytest.mark.suite("exhaustive")
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
 def test_shellcheck_passes():
     candidates = [
@@ -82,13 +85,14 @@ def test_the_list_of_unlinted_javascript_files_only_shrinks():
     assert len(exempt) <= UNLINTED_SCRIPTS_MAX
 
 
+@syntax_trees.shares_trees
 def test_functions_are_shorter_than_60_lines():
     """The two exceptions are lists of parameters and columns."""
     long = {
         node.name
         for package in SOURCE
         for path in (ROOT / package).rglob("*.py")
-        for node in ast.walk(ast.parse(path.read_bytes()))
+        for node in syntax_trees.nodes_of(syntax_trees.parse(path.read_text()))
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.end_lineno - node.lineno >= 60
     }
 

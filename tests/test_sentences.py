@@ -9,7 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from tests import syntax_trees
 from tests.sentence_searches import Sources
+
+pytestmark = syntax_trees.shares_trees
 
 ROOT = Path(__file__).resolve().parent.parent
 READERS = ("clussvc/compat/", "clussvc/model/resources/failures.py")

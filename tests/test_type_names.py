@@ -8,7 +8,10 @@ import functools
 import pytest
 
 from clussvc.resources.types.catalogue import BUILT_IN
+from tests import syntax_trees
 from tests.test_layers import MODULES, is_within
+
+pytestmark = syntax_trees.shares_trees
 
 TYPES = "clussvc.resources.types"
 NAMES = {name.casefold() for name in BUILT_IN} | {"postgresql primary", "postgresql replica"}
@@ -48,11 +51,11 @@ HOMONYMS = {
 
 @functools.cache
 def tree_of(module):
-    return ast.parse(MODULES[module].read_bytes())
+    return syntax_trees.parse(MODULES[module].read_text())
 
 
 def names_in(tree):
-    constants = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant))
+    constants = (node.value for node in syntax_trees.nodes_of(tree) if isinstance(node, ast.Constant))
     return {value for value in constants if isinstance(value, str) and value.casefold() in NAMES}
 
 
@@ -70,7 +73,7 @@ def mentions(module, tree):
     # Imports for the type checker run nothing.
     guards = (node for node in tree.body if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING")
     for_checker = {statement for guard in guards for statement in guard.body}
-    for node in (node for node in ast.walk(tree) if node not in for_checker):
+    for node in (node for node in syntax_trees.nodes_of(tree) if node not in for_checker):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if is_within(alias.name, *PACKAGES))
         elif (

@@ -153,6 +153,7 @@ def test_the_view_is_live_and_redraws_only_changes(watched, access):
     assert watched.sent - before < 1_000, "a whole picture is larger"
 
 
+@pytest.mark.suite("services")
 def test_an_idle_view_prints_nothing_and_uses_little_cpu(watched):
     watched.until("WEB    ONLINE")
     watched.read(1)
@@ -244,6 +245,7 @@ def test_a_node_of_an_earlier_release_is_reported(access, tmp_path, monkeypatch)
         server.stop()
 
 
+@pytest.mark.suite("services")
 def test_a_stopped_service_is_reported_and_reconnected(access, tmp_path):
     server = AdminServer(access, tmp_path / "admin.sock")
     server.start()

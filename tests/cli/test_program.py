@@ -15,6 +15,8 @@ from clussvc.comms.authority import Authority, new_signing_request
 from clussvc.setup.bootstrap import service_lock
 from tests.cli.fake_access import FakeAccess
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 HEAVY = (
     "rich",
     "sqlalchemy",

@@ -13,7 +13,10 @@ from clussvc.model import ids, settings
 from clussvc.model.properties import PRIVATE_PROPERTIES_MAX
 from clussvc.model.resources.conditions import Condition
 from cluster_cli.main import exit_code
+from tests import syntax_trees
 from tests.docs.pages import DOCS, PAGES, ROOT, code_spans, page_id, prose, table_rows, tables
+
+pytestmark = syntax_trees.shares_trees
 
 EVENT_NAME = re.compile(r"(?:cluster|node|group|resource|monitor|service|fence|quorum|network|audit)\.[a-z_-]+")
 FILE_SUFFIXES = (".db", ".log", ".py", ".toml", ".obj", ".exe", ".pem", ".key")
@@ -27,7 +30,7 @@ def constants() -> set[object]:
         for package in ("clussvc", "cluster_cli")
         for path in (ROOT / package).rglob("*.py")
         if path.name not in ("problem_codes.py", "event_names.py", "exit_codes.py")
-        for node in ast.walk(ast.parse(path.read_text()))
+        for node in syntax_trees.nodes_of(syntax_trees.parse(path.read_text()))
         if isinstance(node, ast.Constant)
     }
 

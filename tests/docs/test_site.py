@@ -13,6 +13,8 @@ import pytest
 
 from tests.docs.pages import DOCS, ROOT
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
@@ -46,4 +48,4 @@ def test_no_markdown_is_left_unrendered(site: Path) -> None:
     """Python-Markdown shows a list, table or fence as plain text if a blank line or an indent is missing."""
     for page in site.rglob("*.html"):
         text = re.sub(r"<(pre|code|script)\b.*?</\1>", "code", page.read_text(), flags=re.DOTALL)
-        assert [] == re.findall(r"^ *(?:<p>)?(?:[-*] |\d+\. |\|).*|.*(?:```|\]\(|\*\*).*", text, re.MULTILINE), page
+        assert [] == re.findall(r"^ *(?:<p>)?(?:[-*] |\d+\. |\|).*|^.*(?:```|\]\(|\*\*).*", text, re.MULTILINE), page

@@ -16,6 +16,8 @@ from tests.operations.harness import World
 from tests.operations.scenarios.deployment import FARM, Deployed, Releases, program, web
 from tests.operations.scenarios.rolling_restart import Replicas
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 NODES = ["NODE1", "NODE2", "NODE3"]
 ADDRESS = {"Type": "IP Address", "Parameters": {"Address": "10.0.0.50", "SubnetMask": "255.255.255.0"}}
 

@@ -10,6 +10,8 @@ from clussvc.api.requests import StartType, declaration_of
 from tests.operations import scenarios
 from tests.operations.harness import FAULTS, Scenario, cancel, run_with_fault
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 MODULES = [
     importlib.import_module(each.name) for each in pkgutil.iter_modules(scenarios.__path__, f"{scenarios.__name__}.")
 ]
@@ -28,15 +30,9 @@ def test_every_kind_has_a_scenario():
     assert {declaration_of(scenario().start()).name for scenario in SCENARIOS} == kinds
 
 
-def fault_case(scenario, fault):
-    longest = ("MajorUpgrade", "Restore", "RestoreIntoNewGroup", "RollbackOfUpgrade", "UndoOfRestore")
-    is_slow = scenario.__name__ in longest and fault.__name__ == "lose_coordinator"
-    return pytest.param(scenario, fault, marks=pytest.mark.suite("simulation") if is_slow else ())
-
-
 @pytest.mark.parametrize(
     ("scenario", "fault"),
-    [fault_case(scenario, fault) for scenario in SCENARIOS for fault in getattr(scenario, "faults", FAULTS)],
+    [(scenario, fault) for scenario in SCENARIOS for fault in getattr(scenario, "faults", FAULTS)],
 )
 def test_an_operation_survives_a_fault_at_every_request(scenario, fault):
     _, points = run_with_fault(scenario)

@@ -14,6 +14,8 @@ from clussvc.model.user_input.config_files import changed_lines, files_in
 from tests.operations.harness import run_command
 from tests.operations.scenarios.deployment import Releases, web
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 
 def text(seed, size=FILES_BYTES_MAX):
     return base64.encodebytes(random.Random(seed).randbytes(size)).decode()[:size]

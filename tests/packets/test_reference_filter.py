@@ -9,11 +9,15 @@ import sys
 from collections import Counter
 from dataclasses import replace
 
+import pytest
+
 from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.packets.filter_table import FlowTimes, FrameDecision, FrameVerdict, Reason
 from tests.packets.native_filter import NativeFilter
 from tests.packets.random_frames import Frames, random_table
 from tests.packets.reference_filter import Flows, decide, siphash13
+
+pytestmark = pytest.mark.suite("exhaustive")
 
 SEEDS = 100
 FRAMES = 200

@@ -9,6 +9,8 @@ from clussvc.model.states import ResourceState
 from tests.scenarios import constraint_rules as rules
 from tests.scenarios.test_constraints import World
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 
 class CheckedWorld(World):
     def do(self, update):

@@ -1,1 +1,3 @@
 """Deterministic simulation of whole clusters: real NodeCores on a virtual clock."""
+
+SUITE = "simulation"

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from clussvc.global_update.updates import MoveGroup, OnlineResource
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
 from tests.simulation.test_invariants import sql
 from tests.simulation.world import World, new_resource
+
+pytestmark = pytest.mark.suite("unit")
 
 
 def test_unproven_resource_causes_no_failover_until_it_has_run() -> None:

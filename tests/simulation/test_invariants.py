@@ -33,6 +33,8 @@ from clussvc.model.states import MoveCause, NodePhase, NodeState, ResourceState
 from tests.simulation.components.administrator import create_fence_device, require_fencing
 from tests.simulation.world import FenceAgent, World, new_resource
 
+pytestmark = pytest.mark.suite("unit")
+
 
 @pytest.fixture
 def world() -> World:

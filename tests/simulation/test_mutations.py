@@ -10,8 +10,6 @@ import pytest
 from tests.simulation.mutations.catalog import MUTATIONS, detect, mutation_named
 from tests.simulation.run import run_scenario
 
-pytestmark = pytest.mark.suite("simulation")
-
 KNOWN_SEEDS = {
     "lease from reception": 1,
     "expired lease resumed": 1,

@@ -30,8 +30,6 @@ from tests.simulation.run import (
 from tests.simulation.shrink import shrink
 from tests.simulation.world import World
 
-pytestmark = pytest.mark.suite("simulation")
-
 REPOSITORY = Path(__file__).resolve().parents[2]
 SEEDS = range(4)
 DISK_SEEDS = range(1)
@@ -72,6 +70,7 @@ STATUS_REGRESSIONS = (
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
 OUTAGE_SEEDS = range(OUTAGES_FROM + 1, OUTAGES_FROM + 2)
+SAMPLE = (*SEEDS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS)
 REGRESSION_SEEDS = [
     int(line.split()[0])
     for line in (Path(__file__).parent / "seeds.txt").read_text().splitlines()
@@ -85,8 +84,13 @@ def assert_passed(result: RunResult) -> None:
 
 
 @pytest.mark.suite("unit")
-@pytest.mark.parametrize("seed", sorted({*SEEDS, *REGRESSION_SEEDS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS}))
+@pytest.mark.parametrize("seed", SAMPLE)
 def test_random_scenario_passes(seed: int) -> None:
+    assert_passed(run_scenario(draw_scenario(seed)))
+
+
+@pytest.mark.parametrize("seed", sorted(set(REGRESSION_SEEDS) - set(SAMPLE)))
+def test_regression_seed_passes(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed)))
 
 

@@ -28,6 +28,8 @@ from tests.simulation.mutations.base import broken_by
 from tests.simulation.test_node_health import move, online
 from tests.simulation.world import World
 
+pytestmark = pytest.mark.suite("unit")
+
 
 def running_on_n1(world, **common):
     world.form()

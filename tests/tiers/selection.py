@@ -6,13 +6,18 @@ from pathlib import Path
 
 import pytest
 
+from tests.syntax_trees import shares_trees
 from tests.tiers import members
 from tests.tiers.suites import PYTEST_SUITES
 
 TESTS = Path(__file__).parents[1]
 FAST = ("unit", "scenarios", "docs", "packets", "test_lint.py", "test_layers.py")
 """Everything else gets the marker ``slow``."""
-LONGEST_FIRST = ("test_lint.py", "guides", "releases", "torture", "cluster", "systemd", "simulation", "adapters")
+LONGEST_FIRST = (
+    "test_lint.py", "operations/test_interruptions.py", "guides/", "releases/", "torture/", "mariadb/", "cli/console/",
+    "cli/http_api/", "cluster/", "systemd/", "simulation/test_seeds.py", "simulation/test_mutations.py", "simulation/",
+    "adapters/service/", "cli/test_monitor.py", "adapters/",
+)  # fmt: skip
 SERVERS = ("adapters/resources/types/", "cluster/resources/", "guides/", "releases/test_services_under_load.py")
 """Tests that start third-party servers."""
 ROOT_ONLY = ("cluster", "guides", "systemd", "postgresql", "mariadb", "sites", "file_servers")
@@ -35,7 +40,7 @@ def _name(item: pytest.Item) -> str:
 
 
 def _top_directory(item: pytest.Item) -> str:
-    return item.path.relative_to(TESTS).parts[0]
+    return item.path.parts[len(TESTS.parts)]
 
 
 def _group(item: pytest.Item, sharing: set[Path]) -> str:
@@ -47,8 +52,8 @@ def _group(item: pytest.Item, sharing: set[Path]) -> str:
 def _rank(item: pytest.Item, sharing: set[Path]) -> int:
     if item.path in sharing:
         return -1
-    directory = _top_directory(item)
-    return LONGEST_FIRST.index(directory) if directory in LONGEST_FIRST else len(LONGEST_FIRST)
+    name = _name(item)
+    return next((rank for rank, prefix in enumerate(LONGEST_FIRST) if name.startswith(prefix)), len(LONGEST_FIRST))
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -66,5 +71,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker(pytest.mark.servers)
         if members.directory_setting(item.path.parent, "SAFETY"):
             item.add_marker(pytest.mark.safety)
-        item.add_marker(pytest.mark.xdist_group(_group(item, sharing)))
+        if item.get_closest_marker("xdist_group") != shares_trees.mark:
+            item.add_marker(pytest.mark.xdist_group(_group(item, sharing)))
     items.sort(key=lambda item: _rank(item, sharing))

@@ -91,7 +91,8 @@ _MIRROR_FAULTS = "failed_disk or split_brain or held_write"
 SUITES = (
     Suite("unit", "default", "linters, types, unit tests, scenarios and short simulations", 3),
     Suite("loopback", "default", "threads, sockets and a real three-node failover", 1, has_deadlines=True),
-    Suite("simulation", "system", "regression seeds, and a sample of mutations for each safety rule", 3),
+    Suite("simulation", "system", "simulated faults, regression seeds, and mutations for each safety rule", 3),
+    Suite("exhaustive", "system", "every interruption of each operation, large and random inputs, slow tools", 2),
     Suite("compatibility", "system", "commands and formats beside earlier releases; the wheel", 2),
     _with_servers("services", "system", "a client and a fault for each service, the console, an upgrade", 10),
     _with_servers("adapters", "all", "the longest tests of resource types", 9),

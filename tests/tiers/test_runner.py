@@ -13,7 +13,7 @@ from tests.tiers.runner import run_suites
 from tests.tiers.suites import Suite
 from tests.tiers.summary import summary
 
-pytestmark = pytest.mark.suite("loopback")
+pytestmark = pytest.mark.suite("exhaustive")
 
 SYSTEM = Suite("example", "system", "", has_deadlines=True)
 CONFTEST = """

@@ -126,6 +126,7 @@ def test_events_are_read_while_configurations_are_saved(store: ConfigStore) -> N
         assert len(cursors) % 3 == 0, "a part of a save was visible"
 
 
+@pytest.mark.suite("exhaustive")
 @given(st.lists(configs(), min_size=1, max_size=4))
 @settings(max_examples=10, deadline=None)
 def test_any_sequence_of_configurations_is_kept_exactly(sequence: list[Config]) -> None:

@@ -13,6 +13,8 @@ from clussvc.consensus.raft.values import Outcome, OutcomeKind, RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 SMALL_LOG = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_entries=25)
 
 

@@ -20,6 +20,8 @@ from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.model.errors import ClusterError
 from clussvc.native import crc32c
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 IDENTITY = JournalIdentity(cluster_id="c", node_id=1, members=(1, 2, 3), joining=False)
 MARKER = b"\xf5JR\n"
 BATCHES = 6

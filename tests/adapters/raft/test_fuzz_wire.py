@@ -24,6 +24,8 @@ from tests.adapters.raft.pair import commands, ours
 from tests.adapters.raft.test_thread import Counter
 from tests.adapters.raft.world import CLUSTER, World
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 TIMEOUT_S = 30.0
 
 MESSAGES: tuple[wire.Message, ...] = (

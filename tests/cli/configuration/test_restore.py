@@ -135,6 +135,7 @@ def test_a_group_is_pruned_after_its_resources_have_moved_out(cluster):
     assert cluster.resource("APP").group == cluster.group("NEW").id
 
 
+@pytest.mark.suite("exhaustive")
 def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster):
     values = {f"P{number}": f"{number} ä".ljust(60_000, "x") for number in range(72)}
     words = [f"{name}={value}" for name, value in values.items()]

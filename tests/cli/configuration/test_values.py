@@ -285,10 +285,13 @@ def test_an_export_does_not_start_resources_that_were_added_since(cluster, optio
 
 @pytest.fixture
 def validator(cluster):
-    schema = json.loads(linux_style(cluster, "config schema"))
-    assert schema == json.loads(cluster("/export /schema"))
-    jsonschema.Draft7Validator.check_schema(schema)
-    return jsonschema.Draft7Validator(schema)
+    return jsonschema.Draft7Validator(json.loads(linux_style(cluster, "config schema")))
+
+
+def test_the_schema_is_valid_and_the_same_in_both_syntaxes(cluster, validator):
+    jsonschema.Draft7Validator.check_schema(validator.schema)
+
+    assert validator.schema == json.loads(cluster("/export /schema"))
 
 
 def test_the_schema_accepts_exports(cluster, validator):

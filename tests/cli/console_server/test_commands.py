@@ -24,6 +24,7 @@ from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
 from clussvc.model.errors import ClusterError
+from clussvc.packages import discovery
 from cluster_cli.commands import declaration, kinds
 from cluster_cli.commands.declaration import all_commands, commands_of
 from cluster_cli.console import confinement
@@ -34,6 +35,8 @@ from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import program
 from tests.cli.fake_access import FakeAccess
 from tests.test_layers import MODULES
+
+pytestmark = pytest.mark.suite("exhaustive")
 
 REFUSALS = (CommandFailed, CommandRefused, ClusterError)
 
@@ -138,7 +141,9 @@ def machine(monkeypatch, tmp_path, file_events):
     assert [*tmp_path.iterdir()] == [file]
 
 
-def test_no_command_uses_a_file_a_program_or_standard_input(page, machine):
+def test_no_command_uses_a_file_a_program_or_standard_input(page, machine, monkeypatch):
+    manifests = discovery.manifests(fresh=True)
+    monkeypatch.setattr(discovery, "manifests", lambda fresh=False: manifests)  # Saves a scan for each call.
     for command in all_commands():
         variants = [{}]
         for parameter in command.parameters:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 from dataclasses import replace
 
@@ -26,10 +27,15 @@ UNAUTHENTICATED = (401, "unauthenticated")
 DAY_MS = 86_400_000
 
 
+@functools.cache
+def schemas():
+    return openapi.document()["components"]["schemas"]
+
+
 def least_value(schema):
     """Return a simple value that matches a schema."""
     if "$ref" in schema:
-        return least_value(openapi.document()["components"]["schemas"][schema["$ref"].rpartition("/")[2]])
+        return least_value(schemas()[schema["$ref"].rpartition("/")[2]])
     if "anyOf" in schema:
         return least_value(schema["anyOf"][0])
     if "enum" in schema:
@@ -39,6 +45,7 @@ def least_value(schema):
     return {"string": "x", "integer": 1, "number": 1, "boolean": False, "array": []}[schema["type"]]
 
 
+@pytest.mark.suite("exhaustive")
 @pytest.mark.parametrize("credential", ["token", "certificate"])
 @pytest.mark.parametrize("role", Role)
 def test_no_request_allows_a_role_more_than_pyro_does(role, credential):

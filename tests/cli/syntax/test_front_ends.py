@@ -7,14 +7,17 @@ import pytest
 
 from clussvc import api
 from clussvc.api.requests import MODULES as API_MODULES
-from clussvc.api.requests import StartType
+from clussvc.api.requests import WORDS, StartType
 from clussvc.api.support.owners import OBJECT_OF_KIND
 from cluster_cli.cluster_exe.derived import object_of
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.cluster_exe.spec import declared_command
 from cluster_cli.commands import DERIVED
 from cluster_cli.commands.declaration import all_commands
+from tests import syntax_trees
 from tests.test_layers import MODULES, imports, is_within
+
+pytestmark = syntax_trees.shares_trees
 
 WITHOUT_A_COMMAND = {
     "Cluster.any_node_may_fail": "Cluster.any_may_fail has replaced it.",
@@ -42,7 +45,7 @@ OF_ALL_KINDS = {"properties", "private", "set_properties", "set_private"}
 @functools.cache
 def definitions(module):
     """Return the top-level statements of a module by the name that they define, and its imports."""
-    tree = ast.parse(MODULES[module].read_bytes())
+    tree = syntax_trees.parse(MODULES[module].read_text())
     defined = {}
     for node in tree.body:
         targets = getattr(node, "targets", None) or [getattr(node, "target", node)]
@@ -50,7 +53,7 @@ def definitions(module):
             defined[getattr(target, "id", None) or getattr(target, "name", None)] = node
     imported = {
         alias.asname or alias.name: f"{node.module}.{alias.name}"
-        for node in ast.walk(tree)
+        for node in syntax_trees.nodes_of(tree)
         if isinstance(node, ast.ImportFrom)
         for alias in node.names
     }
@@ -60,19 +63,22 @@ def definitions(module):
 def requests_from(roots):
     """Return the requests that these functions, classes and tables refer to, directly or through others."""
     objects = {module: name for name, module in API_MODULES.items()}
+    objects |= {f".{word}": name for name, word in WORDS.items()}
     requests, seen, pending = set(), set(), [*roots]
     while pending:
         name = pending.pop()
         module, _, member = name.rpartition(".")
         short, known = module.removeprefix("cluster_cli.commands."), definitions("cluster_cli.commands")[1]
         module = known.get(short, module)
-        if name in seen or module not in MODULES:
+        if name in seen:
             continue
         seen.add(name)
         if module.removeprefix("clussvc.api") in objects:
             declared = api.find(objects[module.removeprefix("clussvc.api")], member)
             requests |= {declared.name} if declared else set()
             pending += [f"{declared.module}.KINDS"] if isinstance(declared, StartType) else []
+            continue
+        if module not in MODULES:
             continue
         defined, imported = definitions(module)
         for node in ast.walk(defined[member]) if member in defined else ():

@@ -32,6 +32,8 @@ from clussvc.model.settings import FILE_LIST_BYTES_MAX, PROPERTY_BYTES_MAX
 from clussvc.operations.arguments import pack, unpack
 from tests.cli.fake_access import FakeAccess
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 LIMITS_PAGE = (Path(__file__).parents[3] / "docs/reference/limits.md").read_text()
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(),

@@ -9,6 +9,7 @@ from cluster_cli.verbs import program
 from tests.cli.command_lines import is_accepted, random_lines, words_for_grammar
 
 
+@pytest.mark.suite("exhaustive")
 def test_a_line_that_the_grammar_accepts_keeps_its_meaning():
     lines = random_lines(seed=32, count=4_000)
     accepted = [line for line in lines if is_accepted(line)]

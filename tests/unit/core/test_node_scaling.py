@@ -7,9 +7,13 @@ from dataclasses import dataclass, replace
 from types import FrameType
 from typing import Any
 
+import pytest
+
 from benchmarks.core import bring_online, created
 from clussvc.core.events import ConfigInstalled, Event
 from clussvc.core.node import NodeCore
+
+pytestmark = pytest.mark.suite("exhaustive")
 
 
 @dataclass

@@ -36,6 +36,7 @@ def test_a_released_interface_only_grows(pins, interface):
     assert not broken, "\n".join([f"Release {pins.name} offers this. Keep it beside what you add.", *broken])
 
 
+@pytest.mark.suite("compatibility")
 def test_operations_keep_their_records_and_continue_from_released_ones(pins):
     """The release may have run all earlier steps, so each step gets only the keys that the release stores."""
     pinned = read_pins(pins / "operation-records.txt")

@@ -140,6 +140,7 @@ def lost_commits(step):
     return None
 
 
+@pytest.mark.suite("exhaustive")
 def test_every_agreed_node_has_every_acknowledged_commit():
     assert lost_commits(next_step) is None
 

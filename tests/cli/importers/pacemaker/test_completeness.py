@@ -28,6 +28,8 @@ from tests.cli.importers.pacemaker.cibs import (
     with_node,
 )
 
+pytestmark = pytest.mark.suite("exhaustive")
+
 SAMPLES = {each.stem[:2]: each.read_text() for each in sorted(CONFIGURATIONS.glob("*.xml"))}
 
 MISSING = {"13": "pgsql-pri-ip starts just before pgsqld is promoted", "16": "net.ipv4.ip_nonlocal_bind=1"}

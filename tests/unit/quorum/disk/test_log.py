@@ -239,6 +239,7 @@ def test_a_preempted_owner_is_refused_by_the_device() -> None:
     world.check()
 
 
+@pytest.mark.suite("exhaustive")
 @BOTH
 @pytest.mark.parametrize("seed", range(3))
 def test_random_faults(seed: int, reservations: bool) -> None:

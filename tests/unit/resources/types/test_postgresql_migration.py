@@ -52,6 +52,7 @@ def test_an_imported_configuration_needs_no_file_outside_the_data(tmp_path: Path
     assert not imported.problems
 
 
+@pytest.mark.suite("exhaustive")
 @pytest.mark.parametrize("directory", ["SQL", "main/SQL"])
 @pytest.mark.parametrize("gives_up", [False, True])
 def test_data_survive_a_crash_at_every_rename(tmp_path: Path, monkeypatch, directory: str, gives_up: bool) -> None:
