@@ -3,20 +3,18 @@
 import pytest
 
 from clussvc import api
-from clussvc.global_update.updates import SaveOperation
 from tests.operations.test_patching import Patching, outcomes
 
 
-def abandon(world, is_due):
+def abandon(world, is_due, nodes=None):
     """Start a run, abandon it as soon as its record is due, and return the report."""
 
     def at_point(driver, is_before):
         (run,) = world.access.config().operations
         if not run.ended and is_due(run):
-            progress = run.abandoned("a test", 0).progress
-            assert world.access.execute(SaveOperation(number=1, version=run.version, progress=progress)) is None
+            world.send(api.operation.abandon(run.number))
 
-    world.finish(world.send(api.patch.run())["number"], at_point)
+    world.finish(world.send(api.patch.run(nodes))["number"], at_point)
     return world.send(api.patch.report())
 
 
@@ -43,15 +41,15 @@ def test_report_and_status_name_what_remains_until_it_is_gone():
 @pytest.mark.suite("simulation")
 def test_the_next_run_succeeds_wherever_one_was_abandoned():
     whole = Patching()
-    whole.patch()
+    whole.patch(["NODE1"])
     for version in range(1, whole.access.config().operations[0].version):
         world = Patching()
 
-        report = abandon(world, lambda run, version=version: run.version == version)
+        report = abandon(world, lambda run, version=version: run.version == version, ["NODE1"])
 
         assert report["status"] == "failed"
         assert "running" not in outcomes(report).values()
         assert ("stays paused" in report["remedy"]) == ("Paused" in world.states())
-        assert world.patch()["status"] == "succeeded", version
+        assert world.patch(["NODE1"])["status"] == "succeeded", version
         assert world.states() == ["Up"] * 3
         assert {group["state"] for group in world.send(api.group.status()) if group["resources"]} == {"Online"}

@@ -58,7 +58,8 @@ def test_all_groups_leave_and_fail_back_without_a_request_each(world):
     assert max(queries.values()) < 30
 
 
-def test_the_final_check_covers_a_group_that_the_report_omits(world):
+def test_the_final_check_covers_a_group_that_the_report_omits(world, monkeypatch):
+    monkeypatch.setattr("clussvc.admin.handlers.cluster.POLL_WAIT_MS_MAX", 0)
     config = world.access.config()
     last = list(config.resources.values())[-1]
     world.access.failing.add(last.name)

@@ -128,7 +128,8 @@ def test_a_run_does_not_succeed_while_a_moved_group_fails(world):
     assert (report["status"], set(outcomes(report).values())) == ("failed", {"patched"})
 
 
-def test_a_run_does_not_succeed_while_a_moved_group_has_no_owner(world):
+def test_a_run_does_not_succeed_while_a_moved_group_has_no_owner(world, monkeypatch):
+    monkeypatch.setattr("clussvc.admin.handlers.cluster.POLL_WAIT_MS_MAX", 0)
     world.send(api.resource.remove_owner("Job", "NODE3"))
     world.send(api.node.pause("NODE1"))
     world.machines.on_start = lambda node, action: action == "update" and world.access.kill("NODE2")

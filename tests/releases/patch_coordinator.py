@@ -9,6 +9,7 @@ import json
 import sys
 
 from clussvc import api, codec
+from clussvc.admin.handlers import cluster as cluster_handler
 from clussvc.api.support.arguments import assigned
 from clussvc.operations.cluster import Interrupted
 from tests.operations import harness
@@ -34,7 +35,7 @@ class Coordinator:
             values = [assigned("AutoFailbackType", 1), assigned("FailbackDelay", 0)]
             world.send(api.group.set_properties("APP", values, []))
         if self.scenario == "long-names":
-            # In release 0.4.0, the state then has 61 of its 64 KiB, and the report lacks moves.
+            # In release 0.4.0, the state is then nearly full, and the report lacks moves.
             for number in range(13):
                 name = f"{number}{'é' * 253}"
                 world.send(api.group.create(name))
@@ -108,6 +109,7 @@ class Coordinator:
 
 
 def main(command, scenario):
+    cluster_handler.POLL_WAIT_MS_MAX = 0  # Nothing happens in real time.
     if command == "begin":
         for cluster in Coordinator(scenario).begin():
             print(json.dumps(cluster))

@@ -72,6 +72,7 @@ def _require_gone(node: str, groups: Sequence[str]) -> None:
 
 
 def _await_drain(patch: PatchRun, awaited: str) -> None:
+    patch.announce_wait(patch.limits.health_timeout_s, awaited)
     run = patch.run
     until_s = run.now_s() + patch.limits.health_timeout_s
     while True:
@@ -81,7 +82,6 @@ def _await_drain(patch: PatchRun, awaited: str) -> None:
         trials.require_sound(patch, only_trial=True)
         if is_final or run.now_s() >= until_s:
             break
-        patch.announce_wait(patch.limits.health_timeout_s, awaited)
     waits.require(outcome, f"The drain of {patch.node} did not finish.", "drain-failed")
 
 

@@ -80,19 +80,23 @@ def _wind_down(patch: PatchRun, *, is_cancelled: bool) -> str:
 
 def _may_return(patch: PatchRun, *, is_cancelled: bool) -> bool:
     """Return whether the node is sound, or was on its way back when the run was cancelled or interrupted."""
-    operation = patch.run.current()
-    was_resuming = operation.steps[operation.progress.position].name == steps.resume_node.__name__
+    was_resuming = _last_step(patch) == steps.resume_node.__name__
     if patch.turn.returning or (is_cancelled and was_resuming):
         return True
     return patch.turn.job is None and not patch.turn.doubtful
 
 
+def _last_step(patch: PatchRun) -> str:
+    operation = patch.run.current()
+    return operation.steps[operation.progress.position].name
+
+
 def _finish_job(patch: PatchRun) -> None:
     """Wait for the job that was under way, because neither a package manager nor a reboot can be stopped safely."""
     action = patch.turn.job
-    if action is Action.UPDATE:
-        jobs.run_update(patch)
-    elif action is not None:
+    if patch.turn.is_updated and _last_step(patch) == steps.update_node.__name__:
+        action = Action.UPDATE  # Release 0.4.0 marks it as done before it records the result.
+    if action is not None:
         jobs.run_job(patch, action, f"The {action.title} cannot be stopped")
 
 

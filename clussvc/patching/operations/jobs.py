@@ -39,6 +39,8 @@ def run_job(patch: PatchRun, action: Action, announcement: str) -> JobStatus:
     report.save_row(patch, row)
 
     if has_succeeded:
+        if action is Action.UPDATE:
+            _record_update(patch, job)
         done = tuple(dict.fromkeys([*patch.turn.done, action]))
         patch.save_turn(replace(patch.turn, job=None, done=done))
         return job
@@ -49,9 +51,7 @@ def run_job(patch: PatchRun, action: Action, announcement: str) -> JobStatus:
     raise _failure(patch, job, f"The {action.title} failed on {patch.node}: {cause}.", Win32.INSTALL_FAILURE)
 
 
-def run_update(patch: PatchRun) -> None:
-    """Run the update unless it has been started, and record its result."""
-    job = run_job(patch, Action.UPDATE, "Updating")
+def _record_update(patch: PatchRun, job: JobStatus) -> None:
     started = job.started_units
     if started:
         note = (

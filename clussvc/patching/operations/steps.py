@@ -68,7 +68,7 @@ def update_node(run: Run, _node: str) -> None:
         jobs.run_job(patch, Action.BEFORE, "Running the pre-update hook")
     if patch.turn.job is not Action.UPDATE and not patch.turn.is_updated:
         trials.require_sound(patch)
-    jobs.run_update(patch)
+    jobs.run_job(patch, Action.UPDATE, "Updating")
 
 
 def reboot_node(run: Run, _node: str) -> None:
