@@ -1,0 +1,1 @@
+"""Patch runs and jobs that pass between releases."""
