@@ -206,4 +206,5 @@ nav:
           - decisions/operations.md
           - decisions/interfaces.md
           - decisions/resource-types.md
+          - decisions/aborts.md
           - decisions/guarded-paths.md

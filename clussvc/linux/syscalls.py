@@ -163,11 +163,6 @@ def arm_boottime_timer(descriptor: int, at_ms: int) -> None:
     _check(LIBC.timerfd_settime(descriptor, _TFD_TIMER_ABSTIME, ctypes.byref(value), None), "timerfd_settime")
 
 
-def raise_in_thread(ident: int, exception: type[BaseException]) -> None:
-    """Raise ``exception`` in another thread before it runs its next Python instruction."""
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(ident), ctypes.py_object(exception))
-
-
 @contextlib.contextmanager
 def private_host_name(name: str) -> Iterator[None]:
     """Give the processes that the calling thread starts in this block a UTS namespace with this host name.

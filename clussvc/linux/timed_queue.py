@@ -1,8 +1,7 @@
 """A queue for one reader that waits with a timeout.
 
-Neither queue of the standard library is safe for that. Before Python 3.13, ``SimpleQueue.get`` blocks for ever if its
-timeout passes just before it begins to wait, for example because the machine pauses. ``Queue`` stays locked if a call
-of a resource monitor is aborted inside it.
+Before Python 3.13, ``SimpleQueue.get`` blocks for ever if its timeout passes just before it begins to wait, for example
+because the machine pauses.
 """
 
 from __future__ import annotations

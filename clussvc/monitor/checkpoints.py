@@ -58,7 +58,7 @@ class CheckpointManager:
         """The digest of the content reported last, by checkpoint."""
         self._specs: dict[str, CheckpointSpec] = {}
         """The spec with which the files were last compared, by checkpoint."""
-        self._scan_lock = threading.RLock()
+        self._scan_lock = threading.Lock()
 
     def restore(self, slot: ResourceSlot) -> None:
         """Restore the files before the resource comes online. Raises ClusterError(``checkpoint-not-restored``)."""
@@ -111,20 +111,15 @@ class CheckpointManager:
     def save_last(self, slot: ResourceSlot) -> None:
         """Save the checkpoints a last time after a clean stop."""
         if slot.spec.checkpoints and slot.spec.resource in self._online:
-            try:
-                if self._scan_lock.acquire(timeout=FINAL_SCAN_TIMEOUT_S):
+            if self._scan_lock.acquire(timeout=FINAL_SCAN_TIMEOUT_S):
+                try:
                     self._save(slot)
-                else:
-                    slot.handle.log_warning(
-                        "its checkpoints were not saved a last time, because an earlier scan is still running"
-                    )
-            finally:
-                # An abort can arrive after the lock was acquired but before the result is known. Always try to release:
-                # an RLock knows its owner.
-                try:  # noqa: SIM105 -- nor may it strike before the release
+                finally:
                     self._scan_lock.release()
-                except RuntimeError:
-                    pass
+            else:
+                slot.handle.log_warning(
+                    "its checkpoints were not saved a last time, because an earlier scan is still running"
+                )
         self.unwatch(slot.spec.resource)
 
     def scan(self, slots: Iterable[ResourceSlot]) -> None:

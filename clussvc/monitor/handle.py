@@ -52,7 +52,8 @@ from clussvc.model.resources.failures import NOT_FINISHED, WAITING_FOR
 from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.monitor.calls.health import ServerHealth
-from clussvc.monitor.calls.workers import Call, CallKind, CallPool, without_abort
+from clussvc.monitor.calls.safe_points import without_abort
+from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.failsafe.deadman import StartGate
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.monitor.fd_watcher import with_failure_limit

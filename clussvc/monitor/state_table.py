@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Final
@@ -116,8 +115,6 @@ class StateTable:
         elif call.kind is CallKind.ONLINE and slot.call is not None and not slot.call.aborted:
             return  # A planned stop has taken over.
         elif call.aborted or call.timed_out:
-            if call.kind is CallKind.POLL and slot.state is ResourceState.ONLINE and slot.entry_lock.locked():
-                slot.entry_lock = threading.Lock()  # The abort may have kept the poll from releasing it.
             # Undo whatever the call's last step created. A termination in progress either waited for the call or is
             # repeated.
             if call.started and call.kind is not CallKind.OPEN and slot.state is not ResourceState.ONLINE:

@@ -2,35 +2,33 @@
 
 Threads are created on demand and exit when idle. Terminations, event handlers and internal work run at once. All other
 calls, including a clean offline, are throttled (:mod:`clussvc.monitor.calls.throttle`). A call that is no
-longer wanted is *aborted*: an exception is raised in its thread before its next Python instruction, so it can do
-nothing more even if its current system call returns much later. Running calls are listed in
-:mod:`clussvc.monitor.calls.active_calls`.
+longer wanted is *aborted*: CallAborted is raised in its thread at the next safe point
+(:mod:`clussvc.monitor.calls.safe_points`), so it only cleans up, even if its current system call returns much later.
+Running calls are listed in :mod:`clussvc.monitor.calls.active_calls`.
 
-An abort can arrive between any two function calls, and would leave an Event, a Condition or a Future locked. Calls
-therefore share only plain locks in ``with`` blocks, SimpleQueues and TimedQueues with the monitor's threads. A system
-call and the record of it, such as closing a descriptor and forgetting its number, run together in ``without_abort``. If
-a finalizer happens to be running, it swallows the exception. The aborted call then continues, but it may not start any
-process, and the exception is raised again the next time it sleeps in ``Call.pause``.
+Release a lock with ``with``, or with a ``try`` directly after the ``acquire``. A system call and the record of it, such
+as closing a descriptor and forgetting its number, run together in ``without_abort``. A call that catches the exception
+continues, but it may not start any process, and the exception is raised again when it sleeps in ``Call.pause``.
 """
 
 from __future__ import annotations
 
-import _imp
 import contextlib
-import itertools
 import os
 import queue
-import subprocess
+import sys
 import threading
 from collections.abc import Callable
 from enum import Enum, unique
-from functools import partial
-from typing import Any, Final, TypeAlias, TypeVar
+from types import FrameType
+from typing import Any, Final, TypeAlias
 
 from clussvc.linux.process.tree import children_of_thread, own_children
-from clussvc.linux.syscalls import monotonic_ms, raise_in_thread
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.linux.thread_tracer import ThreadTracer
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.active_calls import ActiveCalls
+from clussvc.monitor.calls.safe_points import SafePoints, abortable, has_safe_points, without_abort
 from clussvc.monitor.calls.throttle import Throttle
 from clussvc.monitor.isolation import threads
 from clussvc.resources.sdk.errors import CallAborted as CallAborted
@@ -50,8 +48,6 @@ POLLS_YOUNG_MS: Final = 10
 _here = threading.local()
 _start_thread = threading.Thread.start
 _open = os.open
-
-_T = TypeVar("_T")
 
 
 @unique
@@ -94,8 +90,10 @@ class Latch:
         """Wait until the latch is set. Returns False on timeout."""
         if not self._lock.acquire(timeout=timeout_s):
             return False
-        self._lock.release()
-        return True
+        try:
+            return True
+        finally:
+            self._lock.release()  # Also if the waiting call is aborted.
 
 
 class Call:
@@ -121,37 +119,46 @@ class Call:
         """Called, before the outcome is reported, with the processes that the call forked directly and left running."""
         self._before: set[int] = set()
         self._lock = threading.Lock()
-        self._abort_deferred = False
-        """While set, ``abort`` only sets ``aborted``; ``without_abort`` raises CallAborted when its step is done."""
-        self._ident: int | None = None
+        self._tracer: ThreadTracer | None = None
+        """Set while the call runs."""
+        self._safe_points: SafePoints | None = None
+        """Set while an abort is pending. It refers to frames, and so keeps their variables alive."""
 
     def abort(self) -> None:
         """Abort the call: its result is no longer wanted, and it must take no further step."""
+        without_abort(self._abort)  # The caller may be a call too.
+
+    def _abort(self) -> None:
         with self._lock:
             if not self.aborted:
                 self.aborted = True
-                if self._ident is not None and not self._abort_deferred:
-                    raise_in_thread(self._ident, CallAborted)
+                self.raise_at_safe_point()
                 self._abort_latch.set()
 
-    def without_abort(self, step: Callable[[], _T]) -> _T:
-        """Run a short step in the call's thread, deferring any abort until the step is done."""
-        if self._abort_deferred:
-            return step()
-        with self._lock:
-            self._abort_deferred, before = True, self.aborted
-        try:
-            return step()
-        finally:
-            with self._lock:
-                self._abort_deferred, after = False, self.aborted
-            if after and not before:
-                raise CallAborted
+    def raise_at_safe_point(self) -> None:
+        """Make the running call raise CallAborted. Other threads than its own use ``abort``."""
+        if self._tracer is not None:
+            _repeat_swallowed_aborts()
+            self._safe_points = SafePoints()
+            self._tracer.start(self._raise_if_safe, has_safe_points)
+
+    def _raise_if_safe(self, frame: FrameType) -> None:
+        if self._safe_points is not None and self._safe_points.is_reached(frame):
+            self._raise_aborted()
+
+    def _stop_tracing(self) -> None:
+        self._safe_points = None
+        if self._tracer is not None:
+            self._tracer.stop()
+
+    def _raise_aborted(self) -> None:
+        without_abort(self._stop_tracing)
+        raise CallAborted
 
     def pause(self, pause_ms: int) -> None:
         """Sleep in the call's thread. Raises CallAborted as soon as the call is aborted."""
         if self._abort_latch.wait(pause_ms / 1000):
-            raise CallAborted
+            self._raise_aborted()
 
     def run(self) -> CallOutcome:
         """Run the call. Its worker thread calls this once."""
@@ -159,13 +166,15 @@ class Call:
             if self.aborted:
                 return CallAborted()
             self.started = True
-            self._ident = threading.get_ident()
+            self._tracer = ThreadTracer()
             self.native_id = threading.current_thread().native_id or 0
             self._before = own_children()
+        _here.call = self
         try:
-            return self.work()
-        except CallAborted as aborted:
-            return aborted
+            result = abortable(self.work)
+            return CallAborted() if self.aborted else result
+        except CallAborted:
+            return CallAborted()  # The traceback would keep the call's variables alive, such as open files.
         except Exception as error:  # noqa: BLE001 -- whatever an entry point raises is the outcome of its call
             return error
         except SystemExit as error:
@@ -174,7 +183,9 @@ class Call:
             return RuntimeError(f"it raised {describe_error(error)}")
         finally:
             with self._lock:
-                self._ident = None
+                self._stop_tracing()
+                self._tracer = None
+            _here.call = None
 
     def forked(self) -> set[int]:
         """Return the processes that the call's thread has forked since the call began. Valid until
@@ -189,7 +200,7 @@ class Call:
 
 
 class CallPool:
-    """Runs calls in worker threads. ``done(call, outcome)`` is called in the worker at least once per call."""
+    """Runs calls in worker threads. ``done(call, outcome)`` is called in the worker once per call."""
 
     def __init__(
         self,
@@ -207,9 +218,8 @@ class CallPool:
         self._queue: queue.SimpleQueue[Call] = queue.SimpleQueue()
         self._lock = threading.Lock()
         self._idle = 0
-        _protect_thread_starts()
+        _assign_new_threads()
         _protect_opens()
-        _protect_subprocesses()
 
     def submit_throttled(self, call: Call) -> Call:
         """Run ``call`` when the throttle allows."""
@@ -283,28 +293,16 @@ class CallPool:
             call = self._next(call)
 
     def _serve(self, call: Call) -> None:
-        """Run a call and report its outcome, even though an abort may arrive at any step afterwards."""
-        outcome: CallOutcome = CallAborted()
+        """Run a call and report its outcome."""
+        slot = self._active_calls.write(call.resource)
+        self._tag_thread(call.resource)
         try:
-            _here.call = call
-            slot = self._active_calls.write(call.resource)
-            self._tag_thread(call.resource)
-            try:
-                outcome = call.run()
-            finally:
-                self._active_calls.erase(slot)
-        except CallAborted:
-            pass
-        while True:
-            try:
-                _here.call = None
-                _release_import_lock()
-                call.hand_over()
-                self._done(call, outcome)
-                call.finished.set()
-            except CallAborted:
-                continue
-            return
+            outcome = call.run()
+        finally:
+            self._active_calls.erase(slot)
+        call.hand_over()
+        self._done(call, outcome)
+        call.finished.set()
 
     def _next(self, last: Call) -> Call | None:
         with self._lock:
@@ -329,23 +327,35 @@ class CallPool:
             return self._queue.get()
 
 
-def without_abort(step: Callable[[], _T]) -> _T:
-    """Run a short step in any thread. If that thread runs a call, an abort is deferred until the step is done."""
-    call: Call | None = getattr(_here, "call", None)
-    return step() if call is None else call.without_abort(step)
+def _repeat_swallowed_aborts() -> None:
+    if not isinstance(sys.unraisablehook, _UnraisableHook):
+        sys.unraisablehook = _UnraisableHook()
 
 
-def _protect_thread_starts() -> None:
-    """Patch ``Thread.start`` so that no call is aborted while it starts a thread, even in a script or a library.
+class _UnraisableHook:
+    """Raises an abort again that Python has discarded, for example in the callback of a weak reference."""
 
-    Until a new thread runs, Python 3.11 knows it under its creator's id. The new thread would receive the exception and
-    die, and the call would wait forever for it to start. The patch also gives each thread its owner.
-    """
+    def __init__(self) -> None:
+        self._previous = sys.unraisablehook
+
+    def __call__(self, unraisable: sys.UnraisableHookArgs) -> None:
+        without_abort(lambda: self._handle(unraisable))
+
+    def _handle(self, unraisable: sys.UnraisableHookArgs) -> None:
+        call: Call | None = getattr(_here, "call", None)
+        if call is not None and unraisable.exc_type is CallAborted:
+            call.raise_at_safe_point()
+        else:
+            self._previous(unraisable)
+
+
+def _assign_new_threads() -> None:
+    """Patch ``Thread.start`` so that each thread gets its owner, even in a script or a library."""
 
     def start(thread: threading.Thread) -> None:
         call: Call | None = getattr(_here, "call", None)
         threads.assign(thread, threads.owner_of(threading.current_thread()) if call is None else call.resource)
-        without_abort(lambda: _start_thread(thread))
+        _start_thread(thread)
 
     threading.Thread.start = start  # type: ignore[method-assign, assignment]
 
@@ -353,47 +363,17 @@ def _protect_thread_starts() -> None:
 def _protect_opens() -> None:
     """Patch ``os.open`` so that an abort leaks no descriptor, even in a script or a library.
 
-    An abort that is requested during the system call is raised before the caller has stored the result. The descriptor
-    would stay open until the monitor exits, and its disk could not be unmounted.
+    An abort that is requested during the system call replaces the caller's next action, which may be to record the
+    result. The descriptor would stay open until the monitor exits, and its disk could not be unmounted.
     """
     os.open = _open_or_close
     os.supports_dir_fd.add(_open_or_close)
 
 
 def _open_or_close(*arguments: Any, **options: Any) -> int:
-    opened: list[int] = []
+    descriptor = _open(*arguments, **options)
     try:
-        # No Python instruction runs between the system call and the store.
-        opened.extend(itertools.starmap(partial(_open, **options), [arguments]))
+        return int(descriptor)  # This call is a safe point.
     except CallAborted:
-        if opened:
-            os.close(opened[0])
+        os.close(descriptor)
         raise
-    return opened[0]
-
-
-def _protect_subprocesses() -> None:
-    """Replace ``subprocess.Popen`` with a class that tolerates an abort, even in a script or a library."""
-    subprocess.Popen = _AbortablePopen  # type: ignore[misc]
-
-
-class _AbortablePopen(subprocess.Popen[Any]):
-    """A Popen that neither hangs nor closes a descriptor twice if it is aborted."""
-
-    def __init__(self, *arguments: Any, **options: Any) -> None:
-        super().__init__(*arguments, **options)
-        # An abort can leave this lock held, and leaving the ``with`` block takes it again.
-        self._waitpid_lock = threading.RLock()
-
-    def _close_pipe_fds(self, *numbers: int) -> None:
-        # If this is interrupted, Popen closes all the pipes again, although other threads may have reused the numbers.
-        without_abort(partial(super()._close_pipe_fds, *numbers))  # type: ignore[misc]
-
-
-def _release_import_lock() -> None:
-    """Release the global import lock, which this thread may still hold if it was aborted during an import."""
-    while _imp.lock_held():
-        try:
-            _imp.release_lock()
-        except RuntimeError:
-            return  # Another thread holds it.

@@ -29,7 +29,7 @@ from clussvc.linux.process.run_as import RunAs, owner_ids
 from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.monitor.calls.workers import without_abort
+from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.process.tags import ProcessTags
 from clussvc.resources.sdk.errors import describe_error
 

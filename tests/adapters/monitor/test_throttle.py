@@ -148,8 +148,18 @@ def test_a_queued_start_is_cancelled_at_once(driver: Driver, tmp_path: Path) -> 
 
 
 def test_an_abort_during_an_import_does_not_block_other_imports(driver: Driver, tmp_path: Path) -> None:
-    text = f"import _imp\ndef online(resource):\n _imp.acquire_lock()\n open('{tmp_path}/in', 'w').close()\n"
-    first = spec("first", "Generic Script", ScriptFilepath=script(tmp_path, text + " resource.wait_until(bool)\n"))
+    """A finder runs under the global import lock."""
+    text = f"""import sys
+def online(resource):
+    class Finder:
+        def find_spec(name, *_):
+            if name == "slow":
+                open("{tmp_path}/in", "w").close()
+                resource.wait_until(bool)
+    sys.meta_path.append(Finder)
+    import slow
+"""
+    first = spec("first", "Generic Script", ScriptFilepath=script(tmp_path, text))
     driver.send(OpenResource(spec=first))
     driver.send(BringOnline(resource=first.resource, epoch=1))
     wait_until((tmp_path / "in").exists)

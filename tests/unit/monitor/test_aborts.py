@@ -14,6 +14,7 @@ from clussvc.linux.process.procfs import open_files, stat_fields
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.monitor.calls.active_calls import ActiveCalls
+from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.calls.workers import Call, CallAborted, CallKind, CallPool
 from clussvc.monitor.checkpoints import CheckpointManager
 from clussvc.monitor.fd_watcher import FdWatcher
@@ -28,23 +29,31 @@ WAIT_S = 20
 def strikes(action):
     """Run ``action`` repeatedly, aborting it one step later each time and yielding after each, until it completes."""
     for last in itertools.count():
-        steps = itertools.count()
+        call = _struck_call(action, last)
+        outcome = call.run()
+        assert not isinstance(outcome, Exception), outcome
+        if not call.aborted:
+            assert last, "it was never struck"
+            return
+        yield last
 
-        def strike(frame, event, _, steps=steps, last=last):
-            # These are the points at which the interpreter checks for asynchronous exceptions.
-            if event in ("call", "c_return") and frame.f_code.co_filename != __file__ and next(steps) == last:
-                raise CallAborted
 
+def _struck_call(action, last):
+    steps = itertools.count()
+
+    def strike(_frame, _event, _argument):
+        if next(steps) == last:
+            call.abort()
+
+    def work():
         try:
             sys.setprofile(strike)
             action()
-        except CallAborted:
-            yield last
-        else:
-            assert last, "it was never struck"
-            return
         finally:
             sys.setprofile(None)
+
+    call = Call(CallKind.POLL, None, work, 1_000)
+    return call
 
 
 def ends(work):
@@ -55,7 +64,6 @@ def ends(work):
     return not thread.is_alive()
 
 
-@pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 def test_an_aborted_call_that_starts_threads_returns(tmp_path):
     """The address types start a thread for every network query."""
     pool = CallPool(lambda *_: None, ActiveCalls(tmp_path / "calls"))
@@ -64,7 +72,6 @@ def test_an_aborted_call_that_starts_threads_returns(tmp_path):
         while True:
             now.put(None)
             threading.Thread(target=int, daemon=True).start()
-            pool.current().pause(0)  # A finalizer may have swallowed the exception.
 
     for _ in range(300):
         now = queue.SimpleQueue()
@@ -101,7 +108,7 @@ def test_an_abort_during_a_protected_step_is_deferred_without_blocking():
         assert ends(call.abort)
         taken.append("step")
 
-    call = Call(CallKind.ONLINE, None, lambda: (call.without_abort(step), taken.append("next")), 1_000)
+    call = Call(CallKind.ONLINE, None, lambda: (without_abort(step), taken.append("next")), 1_000)
 
     assert isinstance(call.run(), CallAborted)
     assert ["step"] == taken

@@ -367,10 +367,11 @@ def test_the_death_of_a_thread_of_a_script_is_a_warning_about_its_resource(node)
 def test_a_monitor_that_loses_a_shared_thread_stops_its_resources_and_exits(driver, tmp_path):
     """The injected exception stands for a bug. Without this thread, no health check would run any more."""
     text = """
-        from clussvc.linux.syscalls import raise_in_thread
+        import ctypes
         def online(resource):
             resource.add_property("Pid", resource.start_process(["sleep", "999"]).pid)
-            raise_in_thread(next(t.ident for t in threading.enumerate() if t.name == "scheduler"), SystemExit)
+            ident = next(t.ident for t in threading.enumerate() if t.name == "scheduler")
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(ident), ctypes.py_object(SystemExit))
         """
     resource = script(tmp_path, text)
     driver.send(OpenResource(spec=resource))
