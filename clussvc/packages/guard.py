@@ -3,6 +3,9 @@
 A module is first imported in a process of its own, so that a crash or a hang there harms nobody. Each call runs in its
 own thread, and is given up when it stops making progress. This guards against bugs, and is no sandbox: the code shares
 the process's memory and rights. Built-in packages are imported and called directly.
+
+A call that was given up is never interrupted, because it may hold a lock that the process needs. Its result is dropped,
+its requests are refused, and its code is slowed down so that an endless loop costs almost nothing.
 """
 
 from __future__ import annotations
@@ -14,10 +17,11 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from types import ModuleType
+from types import FrameType, ModuleType
 from typing import Final, Generic, TypeVar
 
 from clussvc import masking
+from clussvc.linux.thread_tracer import ThreadTracer
 from clussvc.operations.cluster import Cancelled, Interrupted
 from clussvc.packages.discovery import broken
 from clussvc.packages.scope import jobs_of
@@ -31,12 +35,19 @@ SILENCE_LIMIT_S = 20.0
 RETRY_AFTER_S: Final = 10.0
 """How long a failed import is remembered."""
 CALLS_MAX: Final = 32
-"""The limit for the unfinished calls of one package, including those that were given up and still block."""
+"""The limit for the unfinished calls of one package, including those that were given up and still run."""
 _TICK_S: Final = 0.05
+_SLICE_S: Final = 0.001
+"""The processor time after which a call that was given up has to pause."""
+_PAUSE_FACTOR: Final = 500
+"""The length of that pause, as a multiple of the processor time used."""
+_PAUSE_MAX_S: Final = 10.0
+_SHARED_CODE: Final = sys.stdlib_module_names | {"clussvc", "cluster_cli", "structlog", "Pyro5", "prometheus_client"}
+"""The packages in which a call never pauses, because other threads wait for their locks."""
 
 
 class _GivenUp(BaseException):
-    """Raised in the thread of a call that was given up, so that it does nothing more."""
+    """The refusal of a request from a call that was given up. It is not an Exception, so that the call ends."""
 
 
 class _Call(threading.Thread, Generic[T]):
@@ -49,9 +60,22 @@ class _Call(threading.Thread, Generic[T]):
         self.waits = 0
         """The number of its calls into the cluster that are in progress."""
         self.error: BaseException | None = None
+        self.given_up = False
+        self._state_lock = threading.Lock()
+        self._tracer: ThreadTracer | None = None
+        self._slice_start_s: float | None = None
 
     def run(self) -> None:
-        with contextlib.suppress(_GivenUp), jobs_of(self._manifest.word):
+        self._tracer = ThreadTracer()
+        try:
+            self._run_function()
+        finally:
+            with self._state_lock:
+                self._tracer.stop()
+                self._tracer = None
+
+    def _run_function(self) -> None:
+        with jobs_of(self._manifest.word):
             try:
                 self._result = self._function()
             except (Exception, Cancelled, Interrupted) as error:  # noqa: BLE001 -- raised again in the caller
@@ -67,6 +91,33 @@ class _Call(threading.Thread, Generic[T]):
 
     def silent_s(self) -> float:
         return 0 if self.waits else time.monotonic() - self.active_s
+
+    def begin_wait(self) -> None:
+        with self._state_lock:
+            if self.given_up:
+                raise _GivenUp
+            self.waits += 1
+
+    def give_up_if_silent(self, limit_s: float) -> bool:
+        """Return whether the call is given up. None of its requests is in progress then, and none will be."""
+        with self._state_lock:
+            if self._tracer is not None and self.silent_s() > limit_s:
+                self.given_up = True
+                self._tracer.start(self._slow_down, _is_package_code)
+            return self.given_up
+
+    def _slow_down(self, _frame: FrameType) -> None:
+        if self._slice_start_s is None:
+            self._slice_start_s = time.thread_time()
+        used_s = time.thread_time() - self._slice_start_s
+        if used_s >= _SLICE_S:
+            time.sleep(min(used_s * _PAUSE_FACTOR, _PAUSE_MAX_S))
+            self._slice_start_s = time.thread_time()
+
+
+def _is_package_code(frame: FrameType) -> bool:
+    module = str(frame.f_globals.get("__name__"))
+    return module.partition(".")[0] not in _SHARED_CODE
 
 
 _lock: Final = threading.Lock()
@@ -126,34 +177,36 @@ def call(manifest: Manifest | None, function: Callable[[], T], *, limit_s: float
             return function()
     limit_s = limit_s or SILENCE_LIMIT_S
     running = _Call(manifest, function)
-    with _lock:
-        if sum(thread.name == running.name for thread in threading.enumerate()) >= CALLS_MAX:
-            raise broken(manifest, f"has {CALLS_MAX} calls that have not returned")
-        running.start()
     with waiting():
+        with _lock:
+            if sum(thread.name == running.name for thread in threading.enumerate()) >= CALLS_MAX:
+                raise broken(manifest, f"has {CALLS_MAX} calls that have not returned")
+            running.start()
         while running.is_alive():
-            if running.silent_s() > limit_s:
-                _give_up(running)
+            if running.give_up_if_silent(limit_s):
                 raise broken(manifest, f"did not respond for {limit_s:g} s")
             running.join(_TICK_S)
     return running.outcome()
 
 
-def _give_up(running: threading.Thread) -> None:
-    """Make the thread raise an exception as soon as it runs Python code. That also ends an endless loop."""
-    import ctypes
-
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(running.ident or 0), ctypes.py_object(_GivenUp))
+def refuse_if_given_up() -> None:
+    """Refuse a request of a call that was given up. Unlike ``waiting``, this does not count as progress."""
+    current = threading.current_thread()
+    if isinstance(current, _Call) and current.given_up:
+        raise _GivenUp
 
 
 @contextlib.contextmanager
 def waiting() -> Iterator[None]:
-    """Mark a time in which the code of a package waits for ours, which does not count against its limit."""
+    """Mark a time in which the code of a package waits for ours, which does not count against its limit.
+
+    Every request to the service is made in this block, which a call that was given up cannot enter.
+    """
     current = threading.current_thread()
     if not isinstance(current, _Call):
         yield
         return
-    current.waits += 1
+    current.begin_wait()
     try:
         yield
     finally:

@@ -10,6 +10,7 @@ from clussvc.admin.client import ClusterClient
 from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
 from clussvc.api.support.roles import Role
 from clussvc.compat.win32 import Win32
+from clussvc.packages import guard
 from cluster_cli.console import conflicts
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.session import CommandFailed, Session, WhatIfStop
@@ -48,6 +49,7 @@ class PageSession(Session):
 
     @property
     def client(self) -> ClusterClient:
+        guard.refuse_if_given_up()
         client = super().client  # A command may have closed the previous connection.
         client.always = {"behalf": self._behalf}
         return client

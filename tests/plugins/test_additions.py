@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -28,6 +29,7 @@ from clussvc.resources.sdk.figures import local_metrics
 from clussvc.service.queries.jobs import answer_job
 from clussvc.service.resource_types.package_check import package_problems
 from cluster_cli import completion
+from cluster_cli.console.session import PageSession
 from cluster_cli.http_api import openapi
 from tests.cli.console_server.test_commands import Page
 from tests.cli.fake_access import FakeAccess
@@ -232,9 +234,10 @@ def test_a_broken_part_fails_only_the_commands_of_its_package(cluster, package, 
 
 @pytest.mark.suite("adapters")
 @pytest.mark.usefixtures("_no_trials")
-@pytest.mark.parametrize("code", ["while True: pass", "raise SystemExit"])
-def test_a_handler_or_a_step_that_misbehaves_is_stopped(cluster, package, monkeypatch, code):
+@pytest.mark.parametrize("code", ["while __import__('os').getenv('LOOPS'): pass", "raise SystemExit"])
+def test_a_handler_or_a_step_that_misbehaves_is_given_up(cluster, package, monkeypatch, code):
     monkeypatch.setattr(guard, "SILENCE_LIMIT_S", 0.5)
+    monkeypatch.setenv("LOOPS", "1")
     edit(package / "handler.py", "return run_job(", f"{code}  # ")
     edit(package / "operations.py", "    run_job(run", f"    {code}  # ")
 
@@ -245,9 +248,64 @@ def test_a_handler_or_a_step_that_misbehaves_is_stopped(cluster, package, monkey
     (row,) = json.loads(cluster.command("cluster operation list -o json").stdout)
     assert row["status"] == "rolled-back"
     assert acting_as(cluster, Role.READ_ONLY).call(api.group.status("LOG"))[0]["state"] == "Online"
+    monkeypatch.delenv("LOOPS")
+    join_calls()
+
+
+def join_calls():
     for thread in (thread for thread in threading.enumerate() if thread.name == "plugin-journal"):
-        thread.join(10)
+        thread.join(30)
         assert not thread.is_alive()
+
+
+def give_up(function):
+    manifest = next(manifest for manifest in discovery.manifests(fresh=True) if manifest.word == "journal")
+    with pytest.raises(ClusterError, match="did not respond"):
+        guard.call(manifest, function, limit_s=0.01)
+
+
+@pytest.mark.usefixtures("_no_trials")
+def test_a_call_that_was_given_up_is_not_interrupted_but_its_requests_are_refused(cluster):
+    resume = threading.Event()
+    page = PageSession(str(cluster.socket), "session", "")
+    service = acting_as(cluster, Role.ADMINISTRATOR)
+    refused = []
+
+    def late():
+        resume.wait()
+        for connection in (service, page, service):
+            try:
+                connection.call(api.group.status("LOG"))
+            except guard._GivenUp:
+                refused.append(connection)
+
+    give_up(late)
+    resume.set()
+    join_calls()
+
+    assert [service, page, service] == refused
+
+
+@pytest.mark.usefixtures("package")
+def test_an_endless_loop_that_was_given_up_leaves_the_processor_to_others():
+    resume = threading.Event()
+    used_s = []
+
+    def loop():
+        end_s = time.monotonic() + 0.4
+        while time.monotonic() < end_s:
+            pass
+
+    def late():
+        resume.wait()
+        loop()
+        used_s.append(time.thread_time())
+
+    give_up(late)
+    resume.set()
+    join_calls()
+
+    assert used_s[0] < 0.02
 
 
 @pytest.mark.usefixtures("_no_trials")
