@@ -1,7 +1,6 @@
 """The API object Replica. Services with a primary and replicas, for the ``cluster replica`` commands."""
 
-from __future__ import annotations
-
+# No postponed annotations: Python 3.14 would evaluate those of ReplicaParts in the module of each subclass.
 from typing import TYPE_CHECKING, Final, NotRequired, TypedDict
 
 from clussvc.api.requests import ApiObject
@@ -45,5 +44,5 @@ def describe(group: str) -> ReplicaParts:
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild")
-def rebuild(group: str, node: str) -> OperationRow:
+def rebuild(group: str, node: str) -> "OperationRow":
     """Set the data of one replica aside, and wait until it has copied the primary."""
