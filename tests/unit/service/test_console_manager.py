@@ -23,7 +23,7 @@ class Process:
 
 
 def test_the_http_api_alone_keeps_the_process_running_until_it_is_disabled(monkeypatch):
-    node = SimpleNamespace(node_id=1, addresses=("192.0.2.1",), cluster_id="c", socket="s", keys="k")
+    node = SimpleNamespace(node_id=1, addresses=("192.0.2.1",), cluster_id="c", socket="s", keys="k", run="r")
     manager, started = console.ConsoleManager(node), []
 
     def start(settings):
