@@ -44,9 +44,9 @@ pytestmark = needs_freezer
 
 # Mapping the same pages many times makes an exit as slow as that of a large process, without needing the memory.
 LARGE = """
-import mmap, os, sys, time
+import ctypes, mmap, os, sys, time
 output = open(sys.argv[1], "w")
-memory = os.memfd_create("pages")
+memory = ctypes.CDLL(None).memfd_create(b"pages", 0)  # conda-forge's Python lacks os.memfd_create.
 os.posix_fallocate(memory, 0, 1 << 26)
 maps = [mmap.mmap(memory, 1 << 26, mmap.MAP_SHARED | mmap.MAP_POPULATE) for _ in range(150)]
 print(flush=True)
