@@ -198,7 +198,7 @@ def test_a_pending_timeout_of_less_than_a_second_needs_its_unit_and_is_exported_
 
 
 def test_an_implausible_timeout_of_a_type_gets_the_warning_too(cluster):
-    agent = "Type: OCF Agent, Parameters: {Agent: 'ocf:heartbeat:Dummy', StartTimeout: 120, StopTimeout: 2min}"
+    agent = "Type: OCF Agent, Parameters: {Agent: 'ocf:example:NotInstalled', StartTimeout: 120, StopTimeout: 2min}"
 
     output = apply(cluster, f"groups: {{WEB: {{Resources: {{D: {{{agent}}}}}}}}}")
 
