@@ -184,13 +184,12 @@ class ServiceDriver(HandlerConnection):
             if refusal is not None:
                 raise Cancelled if refusal.code == CANCELLED else Interrupted
             return
-        self._next_progress = progress
-        try:
-            self._invoke(
-                change, (os.urandom(12).hex(), *change.args), {**change.kwargs, "reason": self._operation.reason}
-            )
-        finally:
-            self._next_progress = None
+        with guard.waiting():  # A step that was given up must not overwrite the progress of its rollback.
+            self._next_progress = progress
+            try:
+                self._invoke(change, (self.new_id(), *change.args), {**change.kwargs, "reason": self._operation.reason})
+            finally:
+                self._next_progress = None
 
     def redact(self, value: Any) -> Any:
         """Remove the cluster's secrets from a JSON value."""
