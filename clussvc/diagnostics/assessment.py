@@ -142,7 +142,7 @@ class Assessment:
             return f"{_names(failed)} {'has' if len(failed) == 1 else 'have'} failed."
         if unknown := [each for each in self.problems if each.health is Health.UNKNOWN]:
             others = len({each.group for each in unknown}) - 1
-            more = f", and {others} more groups may not be online" if others else ""
+            more = f", and {others} more group{'s' if others > 1 else ''} may not be online" if others else ""
             cause = f"; {self.problems[0].summary}" if self.problems[0].health is Health.DEGRADED else ""
             return f"{unknown[0].summary}{more}{cause}."
         kind = "group" if len(wanted) == len(self.groups) else "started group"

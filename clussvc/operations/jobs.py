@@ -18,6 +18,7 @@ from clussvc.api.requests import Plain, Query
 from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.run import Run
+from clussvc.operations.running_job import JOB, JobState, RunningJob
 from clussvc.operations.typed_state import StateStore
 
 NODE_RETURN_S: Final = 100.0
@@ -88,7 +89,7 @@ def run_job(cluster: Cluster, resource: str, name: str, *, node: str = "", **arg
     def requests(job_id: str) -> tuple[Query[Plain], Query[Plain]]:
         return api.resource.start_job(resource, node, job_id, name, text), api.resource.job(node, job_id)
 
-    return await_job(cluster, node, name, requests, variant=resource + text)
+    return await_job(cluster, node, name, requests, variant=resource + text, delays_rollback=True)
 
 
 def await_job(
@@ -99,6 +100,7 @@ def await_job(
     *,
     variant: str = "",
     show: Callable[[str], None] = lambda _: None,
+    delays_rollback: bool = False,
 ) -> Any:
     """Return the result of a job. A step waits for another job to end, and repeats one that a crash has ended.
 
@@ -109,7 +111,13 @@ def await_job(
     crashes = 0
     busy_pause_s = _BUSY_PAUSE_S
     while True:
-        state = _follow(cluster, node, *requests(job_id_of(cluster, node, name, variant)), show)
+        job_id = job_id_of(cluster, node, name, variant)
+        start, poll = requests(job_id)
+        if isinstance(cluster, Run) and not cluster._job_only_reads(name):
+            job = RunningJob(node=node, name=name, id=job_id, delays_rollback=delays_rollback)
+            state = _follow_recorded(cluster, job, start, poll, show)
+        else:
+            state = _follow(cluster, node, start, poll, show)
         if "error" not in state:
             return state["result"]
         failed = JobFailed(node, state["error"], state["code"])
@@ -162,7 +170,29 @@ def _digest(*parts: object) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:24]
 
 
-def _follow(cluster: Cluster, node: str, start: Query[Plain], poll: Query[Plain], show: Callable[[str], None]) -> Plain:
+def _follow_recorded(
+    run: Run, job: RunningJob, start: Query[Plain], poll: Query[Plain], show: Callable[[str], None]
+) -> Plain:
+    """Follow a job, which the state names while it runs. If a rollback must wait for it, even before its start."""
+
+    def record() -> None:
+        JOB.save(run, JobState(job))
+
+    if job.delays_rollback:
+        record()
+    state = _follow(run, job.node, start, poll, show, record)
+    JOB.save(run, JobState())
+    return state
+
+
+def _follow(
+    cluster: Cluster,
+    node: str,
+    start: Query[Plain],
+    poll: Query[Plain],
+    show: Callable[[str], None],
+    on_running: Callable[[], None] = lambda: None,
+) -> Plain:
     request, pause_s = start, _PAUSE_S
     answered_s = reported_s = cluster.now_s()
     while True:
@@ -181,6 +211,7 @@ def _follow(cluster: Cluster, node: str, start: Query[Plain], poll: Query[Plain]
                 cluster.end_wait()
             if "progress" not in state:
                 return state
+            on_running()
             request, answered_s = poll, cluster.now_s()
             sentence = state["progress"] and f"{node}: {state['progress']}..."
         if sentence:

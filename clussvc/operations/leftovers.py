@@ -12,8 +12,12 @@ from typing import Final
 
 from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Group
-from clussvc.model.operations import WHOLE_CLUSTER, Failure, Operation, PlannedStep, Progress
+from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
+from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.operations.running_job import JOB
+from clussvc.operations.stall import last_progress_ms
+from clussvc.patching.values.runs import KINDS as PATCH_KINDS
 
 ABANDONED: Final = "operation-abandoned"
 TEMPORARY_CHANGE: Final = "temporary_change"
@@ -38,12 +42,13 @@ def leftovers_of(config: Config, operation: Operation) -> list[str]:
     groups = [group for group in named if group is not None]
     sentences = [
         *_steps(operation),
+        _job(operation),
+        *_shortened([*_open_revisions(operation, groups)]),
         json.loads(operation.progress.state).get(TEMPORARY_CHANGE, ""),
         *_shortened([*_paused_nodes(config, operation)]),
         *_shortened([*_drained_hosts(config, operation)]),
         *_shortened([*_outdated_instances(config, groups)]),
         *_shortened([*_stopped_groups(config, groups)]),
-        "A job that it has started on a node is not stopped.",
         operation.progress.left_behind or operation.remedy,
     ]
     return [sentence for sentence in sentences if sentence]
@@ -56,7 +61,7 @@ def _steps(operation: Operation) -> Iterator[str]:
         with_undo = [step for step in reached if step.has_undo]
         remaining = with_undo[: len(with_undo) - progress.undone]
         if remaining:
-            yield f"These steps are not, or only partly, rolled back: {_names(remaining)}."
+            yield f"The rollback of these steps is unfinished: {_names(remaining)}."
         return
     if progress.position:
         yield f"These steps are done, and are not rolled back: {_names(reached[: progress.position])}."
@@ -68,18 +73,42 @@ def _names(steps: Sequence[PlannedStep]) -> str:
     return ", ".join(dict.fromkeys(step.name.replace("_", " ") for step in steps))
 
 
+def _job(operation: Operation) -> str:
+    if operation.kind in PATCH_KINDS:
+        return "An update or a hook that it has started is not stopped."
+    if last_progress_ms(operation) is None:  # A coordinator of release 0.4.0 does not record its jobs.
+        return "A job that it may have started on a node is not stopped."
+    job = JOB.decode(json.loads(operation.progress.state)).running_job
+    if job is None:
+        return ""
+    return f"The job '{job.name}' may still run on {job.node}. Wait until 'pgrep -af {job.id}' there finds nothing."
+
+
+def _open_revisions(operation: Operation, groups: Sequence[Group]) -> Iterator[str]:
+    for group in groups:
+        if group.revisions and group.revisions[-1].operation == operation.number:
+            remedy = "Deploy again"
+            if any(revision.took_effect for revision in group.revisions):
+                remedy += f", or return to the previous one with '{command('deploy', 'rollback', group.name)}'"
+            number = group.revisions[-1].number
+            yield f"Revision {number} of group '{group.name}' has not passed, and is not fully reverted. {remedy}."
+
+
 def _paused_nodes(config: Config, operation: Operation) -> Iterator[str]:
-    has_all = any(lock.kind == WHOLE_CLUSTER for lock in operation.locks)
     for node in config.nodes.values():
-        if has_all and node.paused and node.paused_by_patch:
+        if operation.kind in PATCH_KINDS and node.paused and node.paused_by_patch:
             yield f"{node.name} stays paused until you run '{command('node', 'resume', node.name)}'."
+            for key in node.withheld:
+                if key in config.groups:
+                    yield f"Group '{config.groups[key].name}' stays stopped there."
 
 
 def _drained_hosts(config: Config, operation: Operation) -> Iterator[str]:
     for group in config.groups.values():
         if group.rollout is not None and group.rollout.operation == operation.number:
             for host in group.rollout.hosts:
-                yield f"{host.node} stays drained until you run '{command('nlb', 'start', host.farm, host.node)}'."
+                start = command("nlb", "start", host.farm, host.node)
+                yield f"{host.node} is left drained. Once its server works, run '{start}'."
 
 
 def _outdated_instances(config: Config, groups: Sequence[Group]) -> Iterator[str]:
@@ -89,10 +118,7 @@ def _outdated_instances(config: Config, groups: Sequence[Group]) -> Iterator[str
             if any(resource.pinned for resource in config.resources_of(instance.id)):
                 outdated.append(repr(instance.name))
         if outdated:
-            yield (
-                f"The configured values are not in effect in {', '.join(outdated)}. Deploy again, or apply them with "
-                f"'{command('group', 'restart', group.name)}'."
-            )
+            yield f"The configured values are not in effect in {', '.join(outdated)}."
 
 
 def _stopped_groups(config: Config, groups: Sequence[Group]) -> Iterator[str]:
@@ -100,7 +126,9 @@ def _stopped_groups(config: Config, groups: Sequence[Group]) -> Iterator[str]:
         for instance in _instances(config, group):
             resources = list(config.resources_of(instance.id))
             if resources and not any(resource.persistent_state for resource in resources):
-                yield f"Group '{instance.name}' stays offline."
+                yield f"Group '{instance.name}' is left offline."
+            elif any(resource.state.pending or resource.state is ResourceState.FAILED for resource in resources):
+                yield f"Group '{instance.name}' is not online; see '{command('explain', group.name)}'."
 
 
 def _instances(config: Config, group: Group) -> Sequence[Group]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from clussvc import api
 from clussvc.api.support.roles import Role
 from clussvc.model.operations import Operation
+from clussvc.operations.stall import last_progress_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
@@ -53,4 +54,5 @@ def operation_row(operation: Operation) -> OperationRow:
         "result": json.loads(progress.result),
         "error": {"code": error.code, "status": error.status, "message": error.message} if error else None,
         "left_behind": progress.left_behind,
+        "last_progress_ms": 0 if operation.ended else last_progress_ms(operation) or 0,
     }

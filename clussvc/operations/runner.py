@@ -17,6 +17,7 @@ from clussvc.operations.arguments import redactor_of, unpack
 from clussvc.operations.cluster import Aborted, Cancelled, Failed
 from clussvc.operations.kind import Kind, find_kind
 from clussvc.operations.run import Driver, Run
+from clussvc.operations.running_job import await_cancelled_job
 
 ATTEMPTS_MAX: Final = 3
 """How often an action is tried if there is no way back: an undo, the clean-up, a step past the point of no return."""
@@ -123,6 +124,9 @@ def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], Non
 
 
 def _perform(run: Run, kind: Kind, action: Next) -> None:
+    progress = run.current().progress
+    if progress.error is not None and progress.error.code == CANCELLED and not progress.left_behind:
+        await_cancelled_job(run)
     if action.phase is Phase.CLEAN_UP:
         if kind.clean_up is not None:
             kind.clean_up(run)

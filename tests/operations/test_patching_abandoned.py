@@ -27,7 +27,7 @@ def test_report_and_status_name_what_remains_until_it_is_gone():
     stopped = world.send(api.patch.node_state("NODE3"))["withheld"]
     assert len(stopped) == 2
     for text in (report["remedy"], world.problems()["operation-incomplete"]["next_step"]):
-        for words in ("clussvc-patch-1-*", *stopped, "cluster node resume NODE3", "cluster patch --nodes NODE3,NODE1"):
+        for words in ("clussvc-patch-*", *stopped, "cluster node resume NODE3", "cluster patch --nodes NODE3,NODE1"):
             assert words in text
 
     world.send(api.node.resume("NODE3"))
@@ -38,7 +38,7 @@ def test_report_and_status_name_what_remains_until_it_is_gone():
     assert "operation-incomplete" not in world.problems()
 
 
-@pytest.mark.suite("simulation")
+@pytest.mark.suite("exhaustive")
 def test_the_next_run_succeeds_wherever_one_was_abandoned():
     whole = Patching()
     whole.patch(["NODE1"])

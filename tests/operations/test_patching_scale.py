@@ -19,7 +19,7 @@ from clussvc.patching.operations.state import PatchState, Trial, Turn, obstacle_
 from clussvc.patching.values.stored_report import NOTES_LOST, NodeRow, StoredReport, fit_report, read_report
 from tests.operations.large_clusters import WIDE_LETTERS, LargeCluster
 
-FULL_SIZE = pytest.mark.suite("simulation")
+FULL_SIZE = pytest.mark.suite("scale")
 
 
 @pytest.fixture(params=[30, pytest.param(GROUPS_MAX, marks=FULL_SIZE)])

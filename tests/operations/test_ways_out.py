@@ -8,6 +8,7 @@ import pytest
 from clussvc import api
 from clussvc.admin.operations import in_service
 from clussvc.admin.roles import Role
+from clussvc.api.support.arguments import assigned
 from clussvc.diagnostics.rules.operation_problems import stalled_operations
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.errors import ClusterError
@@ -79,7 +80,7 @@ def run_while_nodes_hang(world, position):
     return problems, world.finish(number, at_point)
 
 
-@pytest.mark.suite("simulation")
+@pytest.mark.suite("exhaustive")
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_an_operation_on_hanging_nodes_ends_or_is_reported_with_a_way_out(scenario):
     world = scenario()
@@ -125,7 +126,7 @@ def test_an_abandoned_deployment_names_its_instances_and_can_be_repaired(remedy)
     world = deployment.Deployed()
     row = abandon_when(world, lambda progress: '"trial"' in progress.state)
     (group,) = row["groups"]
-    assert "stays drained until you run 'cluster nlb start" in row["left_behind"]
+    assert "run 'cluster nlb start" in row["left_behind"]
     assert "The configured values are not in effect in" in row["left_behind"]
     starts = {
         "deploy": world.start(),
@@ -138,6 +139,64 @@ def test_an_abandoned_deployment_names_its_instances_and_can_be_repaired(remedy)
     config = world.access.config()
     assert not any(resource.pinned for resource in config.resources.values())
     assert not any(instance.rollout for instance in config.groups.values())
+
+
+@pytest.mark.parametrize("scenario", [deployment.Deployed, deployment.Properties])
+@pytest.mark.parametrize("next_one", ["rollback", "fix, then rollback", "same again", "another failure"])
+def test_an_abandoned_release_never_counts_as_a_working_one(scenario, next_one):
+    world = scenario()
+    row = abandon_when(world, lambda progress: '"trial"' in progress.state)
+    assert "cluster deploy rollback WEB" in row["left_behind"]
+    third = api.deployment.set_properties("App", [], [assigned("CommandLine", "/v3")])
+
+    def cancel_in_the_trial(driver, is_before):
+        if '"trial"' in driver._operation.progress.state:
+            cancel(world, driver)
+
+    if next_one == "fix, then rollback":
+        assert world.run(third)["status"] == "succeeded"
+    if next_one.endswith("rollback"):
+        assert world.run(api.deployment.roll_back("WEB"))["status"] == "succeeded"
+    else:
+        start = world.start() if next_one == "same again" else third
+        assert world.run(start, cancel_in_the_trial)["status"] == "cancelled"
+
+    assert set(world.access.running().values()) == {"/v1"}
+
+
+def test_a_change_by_hand_after_an_abandoned_deployment_is_a_revision():
+    world = deployment.Properties()
+    abandon_when(world, lambda progress: '"trial"' in progress.state)
+
+    world.send(api.resource.set_private("App", [assigned("CommandLine", "/fixed")], []))
+
+    assert [row["outcome"] for row in world.send(api.deployment.history("WEB"))] == ["succeeded", "failed", "applied"]
+
+
+def test_a_rollback_waits_for_the_running_job_and_the_leftovers_name_it():
+    world = mariadb.MariaDBAdoption()
+    number = world.send(world.start())["number"]
+    inquire = world.access.inquire
+    polls = []
+
+    def with_a_slow_job(question, nodes, **options):
+        job = question.get("start", {}).get("job")
+        if job == "move_out":
+            polls.append("undo")
+        elif question["topic"] == "job" and job is None:
+            polls.append(" ".join(world.send(api.operation.leftovers(number))))
+            return {nodes[0]: {"state": {"progress": ""} if len(polls) < 3 else {"result": None}}}
+        answers = inquire(question, nodes, **options)
+        if job == "move_in":
+            world.send(api.operation.cancel(number))
+            return {nodes[0]: {"state": {"progress": ""}}}
+        return answers
+
+    world.access.inquire = with_a_slow_job
+
+    assert world.finish(number)["status"] == "cancelled"
+    assert polls[3:] == ["undo"]
+    assert "The job 'move_in' may still run on NODE" in polls[0]
 
 
 def test_only_an_administrator_abandons_and_a_retry_succeeds():

@@ -95,6 +95,7 @@ SUITES = (
     Suite("exhaustive", "system", "every interruption of each operation, large and random inputs, slow tools", 2),
     Suite("compatibility", "system", "commands and formats beside earlier releases; the wheel", 2),
     _with_servers("services", "system", "a client and a fault for each service, the console, an upgrade", 10),
+    Suite("scale", "all", "patching with 2,000 groups and with 64 nodes", 3),
     _with_servers("adapters", "all", "the longest tests of resource types", 9),
     _with_servers("console", "all", "the other pages of the console, in a browser", 3),
     _with_servers("cluster", "all", "the other tests of real clusters", 19),

@@ -88,7 +88,7 @@ class OperationHandler(Handler):
     @makes(api.operation.abandon)
     def abandon(self, number: int) -> Update:
         operation = self._running(number)
-        progress = abandoned_progress(self.access.config(), operation, f"{self.author.who} has ended it")
+        progress = abandoned_progress(self.access.config(), operation, f"{self.author.who} requested that")
         return SaveOperation(number=number, version=operation.version, progress=progress)
 
     def _running(self, number: int) -> Operation:

@@ -17,6 +17,7 @@ class OperationRow(TypedDict):
     """One operation. ``number`` is 0 if the client ran it, as it does for an older cluster.
 
     ``required_role`` may start and cancel it, and ``groups`` are the groups among its locks.
+    ``last_progress_ms`` is the time of its last step or new message, or 0 if it has ended or that is unknown.
     """
 
     number: int
@@ -44,6 +45,7 @@ class OperationRow(TypedDict):
     result: dict[str, Any]
     error: OperationError | None
     left_behind: str
+    last_progress_ms: int
 
 
 class OperationPreview(TypedDict):

@@ -12,6 +12,7 @@ from clussvc.codec import PROPOSAL_BYTES_MAX
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.deployment.handler import revisions
+from clussvc.deployment.handler.abandoned import abandoned_revision
 from clussvc.deployment.handler.target import Target
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.updates import PinValues
@@ -45,6 +46,8 @@ def _has_work(before: Config, after: Config, group: Group) -> bool:
     old = before.groups.get(group.id)
     if old is None or revisions.is_being_deployed(before, old):
         return True  # The plan then fails at the lock, although the stored values may be the same.
+    if abandoned_revision(before, old) is not None:
+        return True
     if any(resource.pinned for resource in _running_resources(before, old)):
         return True
     if _wanted(before, old).keys() != _wanted(after, group).keys():
@@ -65,13 +68,14 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
     graph = graph_of(members)
     needed = set(providers_closure(graph, changed)) - set(dependents_closure(graph, changed))
     known = revisions.all_revisions(before, old) if old else []
+    is_unproven = old is not None and abandoned_revision(before, old) is not None
     return GroupPlan(
         name=group.name,
         revision=known[-1].number + 1 if known else 1,
         restores=target.restores,
         first=revisions.is_first(before, old),
         running=bool(was_wanted),
-        rolls=bool(was_wanted and wanted and (changed or start or stop)),
+        rolls=bool(was_wanted and wanted and (changed or start or stop or is_unproven)),
         min_healthy_s=group.min_healthy_s,
         pending_timeout_s=max((resource.pending_timeout_ms // 1_000 for resource in members), default=0),
         changed=_names(after, changed),

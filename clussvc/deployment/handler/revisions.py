@@ -12,6 +12,7 @@ from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, WISH, Plain
 from clussvc.api.requests import encoded
 from clussvc.constraints.dependencies import is_wanted
+from clussvc.deployment.handler.abandoned import abandoned_revision
 from clussvc.global_update.audit_trail import value_change
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.object_values import ALTERNATIVES, DEPENDENCIES, FILES, KEYS, PRIVATE
@@ -147,8 +148,24 @@ def unrecorded(config: Config, group: Group) -> Revision | None:
     content, latest = content_of(config, group), in_effect(group.revisions)
     if latest is not None and is_same(content, unpack(latest.content)):
         return None
+    abandoned = abandoned_revision(config, group)
+    if latest and abandoned and _is_between(content, unpack(latest.content), unpack(abandoned.content)):
+        return None
     number = group.revisions[-1].number + 1 if group.revisions else 1
     return with_content(Revision(number=number, outcome=APPLIED, content=b""), config, group)
+
+
+def _is_between(content: Content, before: Content, after: Content) -> bool:
+    """Return whether every value is that of one of the two revisions, as it is in the middle of a deployment."""
+    for key in {**before, **content}:
+        present = _flat(content.get(key))
+        old = _flat(before.get(key))
+        new = _flat(after.get(key))
+        if not old and new:
+            continue  # An added resource gets some of its values only at the end.
+        if any(present.get(name) not in (old.get(name), new.get(name)) for name in {**old, **present}):
+            return False
+    return True
 
 
 def all_revisions(config: Config, group: Group) -> list[Revision]:

@@ -19,6 +19,7 @@ from clussvc.api.requests import Change
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.handler import omissions, revisions
+from clussvc.deployment.handler.abandoned import abandoned_revision
 from clussvc.model.config import Config, Group
 from clussvc.model.resources.deployments import Revision, in_effect
 from clussvc.model.suggestions import command
@@ -127,6 +128,8 @@ def _revision(config: Config, group: Group, number: int | None) -> Revision:
             f"No deployment of group '{group.name}' has succeeded, so there is no revision to return to. Fix the cause "
             f"and deploy again. {see_history}"
         )
+    if number is None and usable and abandoned_revision(config, group) == known[-1]:
+        return usable[-1]
     if number is None:
         contents = [revisions.unpack(revision.content) for revision in usable]
         for revision, content in reversed([*zip(usable, contents, strict=True)]):

@@ -64,9 +64,10 @@ def _next_due(run: Run, plan: GroupPlan, instances: Sequence[Instance]) -> Insta
         if instance.group in state.touched:
             return True
         if deployment.phase is Phase.REVERTING:
-            return False
-        # An instance that an earlier operation has left drained may have the new values, but has not passed.
-        return bool(instance.outdated or instance.drained or plan.start or plan.stop)
+            return instance.unproven and instance.outdated
+        if instance.unproven or instance.drained:
+            return True  # An earlier operation may have given it the new values, but it has not passed.
+        return bool(instance.outdated or plan.start or plan.stop)
 
     due = [instance for instance in instances if is_due(instance)]
     for instance in due:

@@ -93,5 +93,5 @@ def _record_untested(run: Run, group: str) -> None:
     if idle:
         run.progress(f"Not running, and so not tested: {', '.join(idle)}. The next start uses the new revision.")
     if late:
-        run.progress(f"Started with the new revision meanwhile, and so not tested: {', '.join(late)}.")
+        run.progress(f"Already running with these values, and so not tested: {', '.join(late)}.")
     DEPLOYMENT.save(run, replace(state, untested=including(state.untested, *untested)))

@@ -33,11 +33,13 @@ def stalled_operations(snapshot: Snapshot) -> Iterator[Problem]:
         else:
             intro = "Wait, fix the cause, or see what ending it would leave behind:"
             next_step = advice(intro, "operation abandon", {"dry-run": True}, number=number)
+        groups = (lock.name for lock in operation.locks if lock.kind == "group")
         lines = operation.progress.lines
         yield of_cluster(snapshot.config)(
             code="operation-stalled",
-            summary=f"operation {number} ({operation.description}) reports no progress",
-            cause=f"its last message was: {lines[-1].rstrip('.')}" if lines else "it has no messages",
+            summary=f"operation {number} ({operation.description}) has stalled",
+            cause=lines[-1].rstrip(".") if lines else "it has no messages",
+            group=next(filter(snapshot.config.group_named, groups), ""),
             next_step=next_step,
             since_ms=since_ms,
         )

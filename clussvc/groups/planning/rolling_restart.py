@@ -13,6 +13,7 @@ from clussvc.global_update.instances import primary_resources_of, resource_insta
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId
+from clussvc.model.operations import find_operation
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
@@ -96,6 +97,8 @@ class RestartStep:
     reloads: tuple[str, ...]
     """The resources with pinned values that are expected to apply the configured ones without a restart."""
     restart_pending: tuple[str, ...]
+    unproven: bool
+    """Whether an operation has started or restarted it, and has ended incomplete without releasing it."""
 
 
 def restart_steps(config: Config, group: Group, *, failover: bool = False) -> list[RestartStep]:
@@ -182,7 +185,14 @@ def _step(
         needs_restart=any(needs_restart(config, resource) for resource in wanted),
         reloads=tuple(each.name for each in wanted if each.pinned and not needs_restart(config, each)),
         restart_pending=tuple(each.name for each in wanted if each.restart_pending),
+        unproven=_is_unproven(config, instance),
     )
+
+
+def _is_unproven(config: Config, instance: Group) -> bool:
+    mark = instance.rollout or config.groups[instance.instance_of or instance.id].rollout
+    operation = find_operation(config.operations, mark.operation) if mark else None
+    return operation is not None and operation.needs_attention
 
 
 def _awaited(resources: Iterable[Resource]) -> Iterator[str]:

@@ -136,6 +136,7 @@ class _Watch:
         self._rollout = rollout
         self._healthy_s = healthy_s
         self.known_failures = dict(known_failures)
+        self._reported: tuple[Place, str] | None = None
         self._started: set[Place] = set()
         self._ready_since_s: dict[Place, float] = {}
 
@@ -205,7 +206,10 @@ class _Watch:
 
     def _report_late(self, instance: Instance) -> None:
         goal = "stop" if instance.stopping else "become ready"
-        self._run.progress(f"Waiting for '{instance.group}' on {instance.node} to {goal}...")
+        if self._reported != (instance.place, goal):  # The cause may change with every attempt of a check.
+            self._reported = instance.place, goal
+            cause = instance.failed_check or instance.doubt
+            self._run.progress(f"Waiting for '{instance.group}' on {instance.node} to {goal}. {cause}".strip())
 
     def _require_in_time(self, late: Sequence[Instance], waited_s: float, limit_s: float | None) -> None:
         if limit_s is None or waited_s < limit_s:

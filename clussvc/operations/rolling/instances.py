@@ -51,6 +51,7 @@ class Instance:
     needs_restart: bool = False
     reloads: tuple[str, ...] = ()
     restart_pending: tuple[str, ...] = ()
+    unproven: bool = False
 
     @property
     def place(self) -> Place:

@@ -10,7 +10,7 @@ from clussvc.model.config import Config
 from clussvc.model.operations import Operation
 from clussvc.patching.rules.moves import is_left_over
 from clussvc.patching.values import sentences
-from clussvc.patching.values.jobs import Action, unit_name
+from clussvc.patching.values.jobs import UNIT_PREFIX, Action
 from clussvc.patching.values.runs import patch_runs
 from clussvc.patching.values.stored_report import Outcome, StoredReport, read_report
 
@@ -45,7 +45,7 @@ def _job(run: Operation, report: StoredReport) -> str:
     if actions is None:
         return ""
     titles = " or the ".join(action.title for action in actions)
-    listing = f"systemctl list-units '{unit_name(run.number, None)}'"
+    listing = f"systemctl list-units '{UNIT_PREFIX}*'"  # It may have waited for the job of an earlier run.
     return f"The {titles} may still be running on {node}. Let it finish first; to check, run there: {listing}."
 
 

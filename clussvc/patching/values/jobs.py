@@ -141,6 +141,9 @@ def without_nulls(job: Mapping[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in job.items() if value is not None}
 
 
-def unit_name(operation: int, action: Action | None) -> str:
-    """Return the transient unit of a job, or without an action the pattern for all jobs of the run."""
-    return f"clussvc-patch-{operation}-{action.value if action else '*'}"
+UNIT_PREFIX: Final = "clussvc-patch-"
+
+
+def unit_name(operation: int, action: Action) -> str:
+    """Return the transient unit of a job."""
+    return f"{UNIT_PREFIX}{operation}-{action.value}"

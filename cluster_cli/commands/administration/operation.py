@@ -172,12 +172,14 @@ def show(session: Session, number: int) -> Screen:
 
 def _details(session: Session, row: OperationRow) -> Screen:
     remaining = [_step_name(step) for step in row["steps"][row["steps_done"] :]]
+    progress_ms = row.get("last_progress_ms")  # Release 0.4.0 lacks it.
     facts = [
         ("Operation", f"{row['number']}: {row['description']}"),
         ("Status", row["status"]),
         ("Started", f"{render.utc(row['started_ms'])} UTC by {row['author']}"),
         ("Reason", row["reason"]),
         ("Ended", f"{render.utc(row['ended_ms'])} UTC" if row["ended"] else ""),
+        ("Last change", f"{render.utc(progress_ms)} UTC" if progress_ms else ""),
         ("Steps", f"{_steps(row)} done"),
         ("Stopped at" if row["error"] else "Current step", "".join(remaining[:1])),
         ("Next steps", "" if row["error"] else ", ".join(remaining[1:])),
@@ -209,23 +211,31 @@ def cancel(session: Session, number: int) -> Screen:
     For one that has ended, this dismisses the problem about what it has left behind.
     """
     row = session.call(api.operation.show(number))
+    way_out = f"If it is stuck, see: cluster operation abandon {number} --dry-run"
     try:
         session.change(api.operation.cancel(number))
     except CommandRefused as refused:
-        if refused.report.code == "cannot-cancel":
-            session.print_warning(f"If it is stuck, end it with 'cluster operation abandon {number}'.")
-        raise
+        report = refused.report
+        if report.code != "cannot-cancel":
+            raise
+        raise CommandFailed(report.status, f"{report.message} {way_out}", report.code) from refused
+    if row["ended"]:
+        return Screen(text=f"Operation {number} is no longer reported as a problem.", data=row)
     row = session.call(api.operation.wait(number, 1_000, row["version"]))
     row = client.follow(session.client, row, limit_s=session.limit_s(), show=lambda _: None)
     if not row["ended"]:
-        return replace(_details(session, row), status=STATUS_PENDING, failure="It is still rolling back.")
+        failure = f"Operation {number} is still rolling back. {way_out}"
+        return replace(_details(session, row), status=STATUS_PENDING, failure=failure)
     return _details(session, row)
 
 
 @change("operation abandon")
 @_NUMBER
 def abandon(session: Session, number: int) -> Screen:
-    """End a stuck operation at once, without a rollback, and list what it leaves behind. Needs --force."""
+    """End a stuck operation at once, without a rollback, and list what it leaves behind.
+
+    Needs --force.
+    """
     row = session.call(api.operation.show(number))
     if row["ended"]:
         message = f"Operation {number} has already ended; its status is {row['status']}."
@@ -246,4 +256,8 @@ def abandon(session: Session, number: int) -> Screen:
         except CommandRefused as refused:
             if refused.report.code != SUPERSEDED or attempt == ABANDON_ATTEMPTS:
                 raise
-    return _details(session, session.call(api.operation.show(number)))
+    row = session.call(api.operation.show(number))
+    if " ".join(leftovers) != row["left_behind"]:  # It has advanced meanwhile.
+        leftovers = [row["left_behind"]]
+    lines = [f"Operation {number} was abandoned.", *map(terminal.cell, leftovers)]
+    return Screen(text="\n".join(lines), data={**row, "leftovers": leftovers})

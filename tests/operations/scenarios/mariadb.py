@@ -29,7 +29,7 @@ class _MariaDB(Scenario):
         self.is_moved = False
         inquire = self.access.inquire
         self.access.inquire = lambda asked, nodes=(): (
-            {nodes[0]: {"state": {"result": self._run_job(asked["start"])}}}
+            {nodes[0]: {"state": {"result": self._run_job(asked["start"]) if "start" in asked else None}}}
             if asked.get("package") == "mariadb"
             else inquire(asked, nodes)
         )

@@ -10,7 +10,7 @@ class Rebuild(DatabaseScenario):
         super().__init__()
         inquire = self.access.inquire
         self.access.inquire = lambda asked, nodes=(): (
-            {nodes[0]: {"state": self.run_job(asked["start"])}}
+            {nodes[0]: {"state": self.run_job(asked["start"]) if "start" in asked else {"result": None}}}
             if asked.get("package") == "replica"
             else inquire(asked, nodes)
         )

@@ -11,8 +11,6 @@ import pytest
 from cluster_cli.lab.lab import REPOSITORY
 from tests.releases.released import released
 
-pytestmark = pytest.mark.suite("compatibility")
-
 ERRORS = {
     "failback": None,
     "long-names": None,
