@@ -30,7 +30,7 @@ class _MariaDB(Scenario):
         inquire = self.access.inquire
         self.access.inquire = lambda asked, nodes=(): (
             {nodes[0]: {"state": {"result": self._run_job(asked["start"]) if "start" in asked else None}}}
-            if asked.get("package") == "mariadb"
+            if asked["topic"] == "job"
             else inquire(asked, nodes)
         )
 

@@ -11,7 +11,7 @@ class Rebuild(DatabaseScenario):
         inquire = self.access.inquire
         self.access.inquire = lambda asked, nodes=(): (
             {nodes[0]: {"state": self.run_job(asked["start"]) if "start" in asked else {"result": None}}}
-            if asked.get("package") == "replica"
+            if asked["topic"] == "job"
             else inquire(asked, nodes)
         )
 
