@@ -51,7 +51,7 @@ PARTS_OF_A_TYPE = {
 are pure, and nothing in the service imports its commands."""
 
 FEATURES = {
-    "clussvc.deployment": {"arguments": (CORE, "api"), "results": (CORE, "api")},
+    "clussvc.deployment": {"rules": (CORE, "operations"), "arguments": (CORE, "api"), "results": (CORE, "api")},
     "clussvc.patching": {"results": (CORE, "api"), "rules": (CORE, "groups"), "node": (SERVICE, "service")},
     "clussvc.replication": {
         "rules": (CORE, "resource_manager"),

@@ -75,7 +75,9 @@ def _summary(row: RevisionRow) -> str:
             names.append(f"{value['object']}: {value['name'].removeprefix('Parameters/')}")
     more = [f"and {len(names) - NAMES_SHOWN} more"] if names[NAMES_SHOWN:] else []
     text = ", ".join([*names[:NAMES_SHOWN], *more])
-    return f"rollback to {row['restores']} ({text})" if row["restores"] else text
+    if not row["restores"]:
+        return text
+    return f"rollback to {row['restores']}" + (f" ({text})" if text else "")
 
 
 def _revision_screen(session: Session, group: str, rows: Sequence[RevisionRow], number: int) -> Screen:

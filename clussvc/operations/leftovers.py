@@ -13,6 +13,7 @@ from typing import Final
 from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Group
 from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
+from clussvc.model.resources.deployments import in_effect
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.operations.running_job import JOB
@@ -88,8 +89,10 @@ def _open_revisions(operation: Operation, groups: Sequence[Group]) -> Iterator[s
     for group in groups:
         if group.revisions and group.revisions[-1].operation == operation.number:
             remedy = "Deploy again"
-            if any(revision.took_effect for revision in group.revisions):
-                remedy += f", or return to the previous one with '{command('deploy', 'rollback', group.name)}'"
+            previous = in_effect(group.revisions)
+            if previous is not None:
+                rollback = command("deploy", "rollback", group.name, "--to", str(previous.number))
+                remedy += f", or return to the previous one with '{rollback}'"
             number = group.revisions[-1].number
             yield f"Revision {number} of group '{group.name}' has not passed, and is not fully reverted. {remedy}."
 

@@ -147,6 +147,7 @@ def test_an_abandoned_release_never_counts_as_a_working_one(scenario, next_one):
     world = scenario()
     row = abandon_when(world, lambda progress: '"trial"' in progress.state)
     assert "cluster deploy rollback WEB" in row["left_behind"]
+    assert not any("group restart" in problem["next_step"] for problem in world.send(api.insight.health())["problems"])
     third = api.deployment.set_properties("App", [], [assigned("CommandLine", "/v3")])
 
     def cancel_in_the_trial(driver, is_before):
@@ -162,6 +163,25 @@ def test_an_abandoned_release_never_counts_as_a_working_one(scenario, next_one):
         assert world.run(start, cancel_in_the_trial)["status"] == "cancelled"
 
     assert set(world.access.running().values()) == {"/v1"}
+
+
+@pytest.mark.parametrize("works", [False, True])
+def test_a_first_deployment_that_is_abandoned_leaves_nothing_to_return_to(works):
+    world = deployment.Properties()
+    group = {"MinHealthyTime": 1, "Resources": {"New": deployment.program("/v1")}}
+    world.start = lambda: api.deployment.apply({"groups": {"NEW": group}}, None, 5)
+    world.access.failing.add("New")
+    abandon_when(world, lambda progress: '"started"' in progress.state)
+
+    def repair_after_the_first_step(driver, is_before):
+        if works and driver._operation.progress.position:
+            world.access.failing.clear()
+
+    row = world.run(world.start(), repair_after_the_first_step)
+
+    outcomes = [revision["outcome"] for revision in world.send(api.deployment.history("NEW"))]
+    assert outcomes == ["failed", "succeeded" if works else "failed"], row["error"]
+    assert world.access.config().resource_named("New").persistent_state == works
 
 
 def test_a_change_by_hand_after_an_abandoned_deployment_is_a_revision():

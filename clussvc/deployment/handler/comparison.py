@@ -12,8 +12,8 @@ from clussvc.codec import PROPOSAL_BYTES_MAX
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.deployment.handler import revisions
-from clussvc.deployment.handler.abandoned import abandoned_revision
 from clussvc.deployment.handler.target import Target
+from clussvc.deployment.rules import abandoned_revision
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.updates import PinValues
 from clussvc.model.config import Config, Group, Resource

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, WISH, Plain
 from clussvc.api.requests import encoded
-from clussvc.constraints.dependencies import is_wanted
-from clussvc.deployment.handler.abandoned import abandoned_revision
+from clussvc.constraints.dependencies import instances_or_self, is_wanted
+from clussvc.deployment.rules import abandoned_revision
 from clussvc.global_update.audit_trail import value_change
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.object_values import ALTERNATIVES, DEPENDENCIES, FILES, KEYS, PRIVATE
@@ -23,6 +23,7 @@ from clussvc.model.operations import running
 from clussvc.model.records import ValueChange
 from clussvc.model.resources.dependency_expression import format_expression, parse_expression
 from clussvc.model.resources.deployments import APPLIED, RUNNING, Revision, in_effect
+from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests, with_files
 
 if TYPE_CHECKING:
@@ -132,7 +133,16 @@ def is_first(config: Config, group: Group | None) -> bool:
     """Return whether there is nothing to return to: the group is new or empty, or only its deployments have failed."""
     if group is None or not any(config.resources_of(group.id)):
         return True
-    return has_only_failed(group) and not is_wanted(config, group)
+    if not has_only_failed(group):
+        return False
+    if abandoned_revision(config, group) is not None:  # Nothing has stopped the group.
+        return not any(_is_online(config, instance) for instance in instances_or_self(config, group))
+    return not is_wanted(config, group)
+
+
+def _is_online(config: Config, instance: Group) -> bool:
+    states = {resource.state for resource in config.resources_of(instance.id) if resource.persistent_state}
+    return states == {ResourceState.ONLINE}
 
 
 def is_being_deployed(config: Config, group: Group) -> bool:

@@ -19,7 +19,7 @@ from clussvc.api.requests import Change
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.handler import omissions, revisions
-from clussvc.deployment.handler.abandoned import abandoned_revision
+from clussvc.deployment.rules import abandoned_revision
 from clussvc.model.config import Config, Group
 from clussvc.model.resources.deployments import Revision, in_effect
 from clussvc.model.suggestions import command

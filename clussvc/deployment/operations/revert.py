@@ -41,16 +41,19 @@ def revert(run: Run, _: None) -> None:
 
 
 def _inverse(plan: GroupPlan) -> GroupPlan:
-    start = plan.stop if plan.rolls else ()
+    rolls = plan.rolls and not plan.first
+    start = plan.stop if rolls else ()
     deleted = () if plan.first else plan.added
-    return replace(plan, start=start, start_first=(), stop=plan.start, deleted=deleted, added=())
+    return replace(plan, rolls=rolls, start=start, start_first=(), stop=plan.start, deleted=deleted, added=())
 
 
 def _store_previous(run: Run, state: DeploymentState, plans: list[GroupPlan]) -> None:
     """Store the previous values, and begin a new rollout in the same log entry."""
     run.progress("Returning to the previous revision...")
-    for plan in not_running(state.groups):
-        run.change(api.group.offline(plan.name))
+    started = not_running(state.groups)
+    for plan in state.groups:
+        if plan in started or (plan.first and plan.running):
+            run.change(api.group.offline(plan.name))
     run.change(
         api.deployment.stage(_PREVIOUS, plans),
         **DEPLOYMENT.difference(run, replace(state, phase=Phase.REVERTING, done=())),

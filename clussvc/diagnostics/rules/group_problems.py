@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from clussvc.compat.details import is_crash_loop, is_subnet_missing, reports_waiting
+from clussvc.deployment.rules import abandoned_revision
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
@@ -381,11 +382,15 @@ def _revision_problems(config: Config, resource: Resource) -> Iterator[Problem]:
     group = config.groups[resource.group]
     name = listed_name(config, group)
     if resource.persistent_state and find_holder(config.operations, [Lock("group", name)]) is None:
+        if abandoned_revision(config, config.groups[group.instance_of or group.id]) is None:
+            step = advice("Deploy a release that works, or use the configured one:", "group restart", group=name)
+        else:
+            step = advice("Deploy a release that works, or return to the previous one:", "deploy rollback", group=name)
         yield of_resource(config, resource)(
             code="other-revision",
             summary=f"{resource.name} runs another revision than the configured one",
             cause=f"a deployment has left it with other values of {', '.join(resource.pinned)}",
-            next_step=advice("Deploy a release that works, or use the configured one:", "group restart", group=name),
+            next_step=step,
         )
 
 
