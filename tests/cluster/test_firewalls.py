@@ -178,12 +178,17 @@ def test_taking_one_side_offline_stops_the_other(pair: Pair) -> None:
     (inner,) = pair.cluster.query("res", "IN", on=pair.lab[1])
     instance = next(one["name"] for one in inner["instances"] if one["node"] == "NODE2")
     pair.cluster.command("res", instance, "/offline", "/wait:30")
-    eventually(lambda: pair.answers(40) == {"answered": 40}, "the other firewall carries all traffic")
-    before = pair.passed(pair.lab[2])
-    assert pair.answers() == {"answered": 100}
-    assert pair.passed(pair.lab[2]) == before
-    assert "takes no traffic until all are" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2])
-    pair.cluster.command("res", instance, "/online", "/wait:30")
+    try:
+        eventually(lambda: pair.answers(40) == {"answered": 40}, "the other firewall carries all traffic")
+        before = pair.passed(pair.lab[2])
+        assert pair.answers() == {"answered": 100}
+        assert pair.passed(pair.lab[2]) == before
+        eventually(
+            lambda: "takes no traffic until all are" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2]),
+            "the host has noticed that its team member is gone",
+        )
+    finally:
+        pair.cluster.command("res", instance, "/online", "/wait:30")
     eventually(
         lambda: pair.answers() == {"answered": 100} and pair.passed(pair.lab[2]) > before,
         "both firewalls carry traffic again",
