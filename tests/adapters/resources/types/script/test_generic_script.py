@@ -173,16 +173,10 @@ def test_a_script_that_was_edited_is_read_again(driver: Driver, tmp_path: Path) 
 
 def test_a_hang_in_online_does_not_affect_other_resources(driver: Driver, tmp_path: Path) -> None:
     """A hung script fails after its pending timeout, is in hang mode, and another resource comes online meanwhile."""
+    # An abort would end a loop, but does not interrupt a system call.
     go = tmp_path / "go"
-    hang = f"""
-import time, os
-def online(resource):
-    while not os.path.exists({str(go)!r}):
-        try:
-            time.sleep(0.05)
-        except BaseException:
-            pass
-"""
+    os.mkfifo(go)
+    hang = f"def online(resource):\n    open({str(go)!r}).close()\n"
     stuck = spec("stuck", "Generic Script", ScriptFilepath=script(tmp_path, hang), pending_timeout_ms=700)
     other = spec("other", "Generic Application", CommandLine="sleep 1000")
     driver.send(OpenResource(spec=stuck))
@@ -200,8 +194,8 @@ def online(resource):
     driver.send(BringOnline(resource=stuck.resource, epoch=1))
     assert "1233" in driver.wait_state(stuck, ResourceState.FAILED).detail
 
-    go.touch()
-    wait_until(lambda: driver.online(stuck).state is ResourceState.ONLINE, "hang mode ends")
+    with go.open("r+b", buffering=0):
+        wait_until(lambda: driver.online(stuck).state is ResourceState.ONLINE, "hang mode ends")
 
 
 def test_hung_child_of_a_script_is_killed(driver: Driver, tmp_path: Path) -> None:
