@@ -9,6 +9,7 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
+from clussvc import masking
 from clussvc.linux.process.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
 from cluster_cli.lab.lab import Node
@@ -68,3 +69,9 @@ def _own_control_group() -> Iterator[None]:
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether ``--rewrite`` was given."""
     return bool(request.config.getoption("--rewrite"))
+
+
+@pytest.fixture(autouse=True)
+def _without_a_protected_request():
+    """A test that runs a helper program in its own process would change how later tests mask their secrets."""
+    masking.protect_request(None)
