@@ -133,7 +133,10 @@ class Heartbeat:
     """
     fault: HealthFault = HealthFault.NONE
     level: int = 0
-    """The highest functional level that the sender's release supports; see :mod:`clussvc.model.levels`."""
+    """The highest functional level that the sender's release supports; see :mod:`clussvc.model.levels`.
+
+    It is at most 3 until the sender has seen that all its peers run 0.3.0 or later.
+    """
     notes: tuple[PeerNote, ...] = ()
 
     def receives(self, node: NodeId, within_ms: int) -> bool:

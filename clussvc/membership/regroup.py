@@ -179,16 +179,18 @@ def level_blocker(config: Config, table: HeartbeatTable, level: int, *, node: No
     """
     if level <= config.level:
         return f"it is already {config.level}"
+    supported = {config.node_name(node): LEVEL_MAX}
     for member in config.nodes.values():
         if member.id == node:
-            known = LEVEL_MAX
-        else:
-            heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
-            if heartbeat is None or silent_ms is None or silent_ms > config.timing.lease_ms or not member.up:
-                return f"{member.name} is not up, so its release is unknown; start it or evict it first"
-            known = heartbeat.level
-        if known < level:
-            return f"{member.name} runs a release that supports only level {known}; upgrade it first"
+            continue
+        heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
+        if heartbeat is None or silent_ms is None or silent_ms > config.timing.lease_ms or not member.up:
+            return f"{member.name} is not up, so its release is unknown; start it or evict it first"
+        supported[member.name] = heartbeat.level
+    # Name the oldest node: beside a release before 0.3.0, the others announce at most level 3.
+    oldest = min(supported, key=lambda name: supported[name])
+    if supported[oldest] < level:
+        return f"{oldest} runs a release that supports only level {supported[oldest]}; upgrade it first"
     return ""
 
 

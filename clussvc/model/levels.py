@@ -11,6 +11,7 @@ writes only what the cluster's level allows. A new cluster starts at the newest 
 | 1 | 0.2.0 | up to format 13 |
 | 2 | 0.3.0 | up to format 14 |
 | 3 | 0.4.0 | up to format 15 |
+| 4 | 0.5.0 | up to format 16 |
 
 A released level is frozen: a new update, field, property or rule of ``apply`` needs the next level. Each node reports
 the newest level it supports in its heartbeats. docs/releases.md lists the features of each level.
@@ -20,15 +21,11 @@ from __future__ import annotations
 
 from typing import Final
 
-LEVEL_MAX: Final = 3
+LEVEL_MAX: Final = 4
 """The newest level that this release supports."""
 
 MULTIPATH_LEVEL: Final = 2
 """From this level on, multipath devices get persistent reservations. Earlier releases could not take them over."""
 
-LEVEL_ON_THE_WIRE_MAX: Final = 3
-"""The highest level that a node may announce in heartbeats to releases before 0.3.0. Later releases read levels up to
-34 (clussvc/native/heartbeat_core.h), which a node may announce once the cluster is at level 2."""
-
-FORMAT_OF_LEVEL: Final = (12, 13, 14, 15)
+FORMAT_OF_LEVEL: Final = (12, 13, 14, 15, 16)
 """The newest format version of Raft log entries at each level."""

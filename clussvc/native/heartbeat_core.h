@@ -16,7 +16,7 @@
  * release ignores bits that it does not know.
  *
  * Levels above 3 set both bits and put the excess into bits 3 to 7 of `phase`. Releases before 0.3.0 drop such a
- * heartbeat as malformed, so a node may announce a level above 3 only while the cluster is at level 2 or higher.
+ * heartbeat as malformed, so a node announces level 3 until every peer has announced at least HB_EXCESS_LEVEL.
  *
  * A report has only the low 32 bits of a boot and of a sequence number. The node that it is about takes them for its
  * newest heartbeat with those bits, unless the reported silence is so long that they may be from an earlier wrap. It
@@ -89,6 +89,7 @@
 #define HB_LEVEL_IN_FLAGS_MAX 3
 #define HB_PHASE_MASK 7
 #define HB_LEVEL_EXCESS_SHIFT 3 /* Position of the level's excess in the phase byte. */
+#define HB_EXCESS_LEVEL 2       /* A release that supports this functional level understands the excess. */
 #define HB_LEVEL_MAX (HB_LEVEL_IN_FLAGS_MAX + 31)
 
 /* The result of receiving a datagram. The names are in hb_outcome_names. */

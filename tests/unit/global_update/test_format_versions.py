@@ -11,7 +11,7 @@ from clussvc.global_update.format_versions import LATER_FIELDS, allowed_at_level
 from clussvc.global_update.updates import Batch, CreateGroup, SetLevel, SetWitness
 from clussvc.model.config import Config, FenceDevice, Group, JoinToken, Network, Node, Resource
 from clussvc.model.ids import GroupId, RequestId
-from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_ON_THE_WIRE_MAX
+from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.model.voting.witness import Witness
@@ -75,7 +75,7 @@ def test_level_0_allows_no_newer_format() -> None:
 
 def test_set_level_is_written_in_the_format_of_the_new_level() -> None:
     assert [format_of(SetLevel(level=level)) for level in range(LEVEL_MAX + 1)] == list(FORMAT_OF_LEVEL)
-    assert LEVEL_MAX + 1 == len(FORMAT_OF_LEVEL) <= LEVEL_ON_THE_WIRE_MAX + 1
+    assert LEVEL_MAX + 1 == len(FORMAT_OF_LEVEL)
 
 
 def test_an_update_needs_the_level_that_introduced_it_and_not_the_newest() -> None:

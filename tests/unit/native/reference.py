@@ -39,6 +39,7 @@ class Peer:
     reported: tuple[int, int] = (0, 0)
     quiet_from_ms: int = 0
     networks: int = 0
+    level: int = 0
 
 
 @dataclass
@@ -80,7 +81,9 @@ class ReferenceHeartbeats:
         known = {node: peer for node, peer in self.peers.items() if peer.known}
         data = HEADER.pack(b"CLHB", 2, 0, self.node, self.boot, incarnation, self.seq)
         count = len(known) + len(self.notes)
-        data += CONTENT.pack(phase | max(self.level - 3, 0) << 3, flags, attempt, index, voters_version, count)
+        is_understood = all(peer.ever_heard and peer.level >= 2 for peer in known.values())
+        excess = max(self.level - 3, 0) if is_understood else 0
+        data += CONTENT.pack(phase | excess << 3, flags, attempt, index, voters_version, count)
         for node, peer in known.items():
             boot, seq = peer.reported if peer.ever_heard else (0, 0)
             silent_ms = min(max(now_ms - peer.quiet_from_ms, 0), 2**32 - 1)
@@ -133,6 +136,7 @@ class ReferenceHeartbeats:
         peer.reported = peer.reported if withheld else (boot, seq)
         if phase != STOPPED:
             peer.ever_heard, peer.networks = True, came_by
+            peer.level = level
             peer.quiet_from_ms = peer.quiet_from_ms if withheld else max(peer.quiet_from_ms, now_ms)
         heard = tuple(report[:4] for report in hearings if report[0] != NOTE)
         self.taken.append(
