@@ -34,8 +34,10 @@ from clussvc.quorum.virtual_voter import is_virtual_voter
 MEMBER_CHANGE_PAUSE_MS = 500
 """Pause between attempts to add or remove a log member. A node that has just started may not be connected yet."""
 
-VIRTUAL_VOTER_PAUSE_MS = 50
-"""The same pause for a virtual voter, which needs no connection."""
+QUICK_CHANGE_PAUSE_MS = 50
+"""The same pause for a virtual voter, which needs no connection, and just after another change, which may not have
+committed yet. A node whose vote a tie-breaker has dropped resumes its groups only after two changes.
+"""
 
 
 class CoordinatorRole:
@@ -60,6 +62,8 @@ class CoordinatorRole:
         self._replanning = ReplanTrigger()
         self._fencing = FenceCoordinator()
         self._rate_limit = RateLimiter()
+        self._log_members = context.leader.members
+        self._quick_changes_until_ms = 0
         if context.config is not None:
             self.apply_config(context.config)
 
@@ -169,8 +173,12 @@ class CoordinatorRole:
         """
         changes: list[AddLogMember | RemoveLogMember] = [AddLogMember(node=each) for each in decided.add_log_members]
         changes += [RemoveLogMember(node=each) for each in decided.remove_log_members]
+        if self._log_members != self._context.leader.members:
+            self._log_members = self._context.leader.members
+            self._quick_changes_until_ms = self._context.now_ms + MEMBER_CHANGE_PAUSE_MS
         for change in changes:
-            pause_ms = VIRTUAL_VOTER_PAUSE_MS if is_virtual_voter(change.node) else MEMBER_CHANGE_PAUSE_MS
+            is_quick = is_virtual_voter(change.node) or self._context.now_ms < self._quick_changes_until_ms
+            pause_ms = QUICK_CHANGE_PAUSE_MS if is_quick else MEMBER_CHANGE_PAUSE_MS
             allowed = self._health.links.allows_log_members(self._context.leader.members ^ {change.node})
             if allowed and self._rate_limit.allow(change, self._context.now_ms, pause_ms=pause_ms):
                 self._context.actions.append(change)

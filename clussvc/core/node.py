@@ -161,7 +161,7 @@ class NodeCore:
         self._health = HealthSupervisor(context, self._quorum, self._network, probe)
         self._health.lost_log = lost_log
         self._heartbeats = HeartbeatControl(context, self._quorum, self._health)
-        self._timing = TimingMonitor(context)
+        self._timing = TimingMonitor(context, self._quorum, self._resources.unsuspendable)
         self._tie = TieFencing(context, self._quorum, self._health)
         self._coordinator = CoordinatorRole(
             context, self._quorum, self._health, self._heartbeats, self._tie.breaker, found

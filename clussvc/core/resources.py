@@ -25,6 +25,7 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
     Update,
 )
+from clussvc.groups.owner.exposure import UnsuspendableGroups
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, LEFTOVERS, OverlapTracker
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX, OwnedGroups
@@ -89,6 +90,7 @@ class LocalResources:
         self._context = context
         self.monitors = MonitorSession(leftovers, context.now_ms)
         self._failures = FailureQueue()
+        self.unsuspendable = UnsuspendableGroups(context.node)
         self.suspended = SuspendedGroups(context.node)
         self._ended_suspensions: SuspensionQueue[EndedSuspension] = SuspensionQueue()
         self._releases = OverlapTracker(context.node)
@@ -164,7 +166,10 @@ class LocalResources:
         self.monitors.end_restart_pauses(context.now_ms)
         self.groups = self._no_groups()
         if suspend:
-            self.suspended.hold(groups.suspensions(reason, context.now_ms), context.now_ms, stalled_from_ms)
+            assert context.config is not None
+            suspensions = list(groups.suspensions(reason, context.now_ms))
+            self.unsuspendable.lease_lost(context.config, suspensions, context.now_ms)
+            self.suspended.hold(suspensions, context.now_ms, stalled_from_ms)
             context.actions += self.monitors.terminate_everything(reason, self.suspended.kept)
         else:
             self.terminate_everything(reason)
@@ -195,6 +200,7 @@ class LocalResources:
         context.actions += [monitors.send_to_suspended(name, command) for name, command in step.commands]
         for group, resources in step.resumed.items():
             self.groups.adopt(group, resources)
+            self.unsuspendable.resumed(group)
             self.report_due = True
         for failure in step.failures:
             self.groups.handle_report(failure, now_ms)
@@ -336,6 +342,8 @@ class LocalResources:
 
     def _everything_terminated(self, name: str, report: EverythingTerminated) -> None:
         context = self._context
+        if context.config is not None:
+            self.unsuspendable.learn_obstacles(context.config, report, context.now_ms)
         if not self.monitors.handle_terminated(name, report, context.now_ms):
             return
         if report.left:
@@ -345,6 +353,8 @@ class LocalResources:
             # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
             return
         self._releases.released(name, context.now_ms)
+        if context.config is not None:
+            self.unsuspendable.monitor_answered(context.config, self.suspended.kept(name), report, context.now_ms)
         self.suspended.monitor_answered(name, report)
         if self.monitors.take_crash_flag(name) and context.admission.active:
             self.groups.monitor_cleaned(name, report.undoing, context.now_ms)

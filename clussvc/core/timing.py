@@ -10,8 +10,11 @@ from typing import Final
 
 from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
+from clussvc.core.quorum import QuorumState
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
+from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby
+from clussvc.membership.adaptive.delays import Delay
 from clussvc.membership.adaptive.meter import DelayMeter
 from clussvc.membership.adaptive.policy import (
     HARMLESS_MS,
@@ -29,7 +32,7 @@ from clussvc.membership.adaptive.stalls import StallLog, describe_stall
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.membership.round_trips import round_trip_ms
 from clussvc.model.config import Config, Node
-from clussvc.model.ids import RequestId
+from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Severity
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
 from clussvc.model.states import HealthFault, NodePhase
@@ -40,12 +43,24 @@ REVIEW_MS: Final = 250
 LOG_STUCK_MS: Final = 1_000
 """How long a longer lease may take to be committed before this node lengthens its own Raft timeouts."""
 
+RELEASE_REPORT_MS: Final = 1_000
+"""How long after a delay and the release budget a monitor may still report that it could not suspend a group."""
+
+DISK_PROBE_MS: Final = 6_000
+"""How long the health probe may take to replace a sync time that includes a stall."""
+
 
 class TimingMonitor:
     """Measures this node's delays and reports them through the replicated log."""
 
-    def __init__(self, context: NodeContext) -> None:
+    def __init__(self, context: NodeContext, quorum: QuorumState, unsuspendable: UnsuspendableGroups) -> None:
         self._context = context
+        self._quorum = quorum
+        self._unsuspendable = unsuspendable
+        self._threat: Delay | None = None
+        """The longest delay that has just used up a part of this node's own lease."""
+        self._pause: Delay | None = None
+        """The latest pause of this node or of its network."""
         self.stalls = StallLog()
         self._meter: DelayMeter | None = None
         """None unless the profile is ``auto`` and this node knows its entry in the configuration."""
@@ -58,6 +73,8 @@ class TimingMonitor:
         """The timing and the nodes that are up, and since when they have been the same."""
         self._witness_ms = 0
         """The duration of the previous check of the witness."""
+        self._paused_trial_ms = 0
+        """The duration of a trial decision that included a pause. Checks repeat it until the next trial."""
         self._short_from_ms: int | None = None
         self._raft_lease_ms = 0
         """The lease whose Raft timeouts this node uses ahead of the log; 0 if it uses the configured ones."""
@@ -85,8 +102,8 @@ class TimingMonitor:
             self._late = due_ms, context.now_ms
             self.stalls.record(late_ms, context.timing, context.now_ms)
             if self._meter is not None and late_ms > HARMLESS_MS:
-                self._meter.stalled(late_ms, context.now_ms)
-                self._review_ms = 0
+                stall = Delay(length_ms=late_ms, ended_ms=context.now_ms, because=f"stalled for {late_ms} ms")
+                self._record(self._meter, stall, node=context.node)
 
     def measure_heartbeat(self, received: ReceivedHeartbeat, silent_ms: int | None) -> None:
         """Measure the gap before a heartbeat and its round-trip time. Call this before the table records it."""
@@ -96,8 +113,10 @@ class TimingMonitor:
         late_ms = silent_ms - context.timing.heartbeat_interval_ms
         unanswered_ms = 0 if received.acknowledged_ms is None else received.received_ms - received.acknowledged_ms
         trip_ms = round_trip_ms(received, context.node) or 0 if unanswered_ms > HARMLESS_MS else 0
-        if max(late_ms, trip_ms) <= HARMLESS_MS:
-            return
+        if trip_ms <= HARMLESS_MS:
+            self._meter.fast_round_trip(heartbeat.sender)
+            if late_ms <= HARMLESS_MS:
+                return
         last, config = context.table.last(heartbeat.sender), context.config
         assert config is not None
         # A node that has restarted, is starting or has withdrawn is silent for reasons of its own.
@@ -107,25 +126,55 @@ class TimingMonitor:
             return
         if heartbeat.phase is NodePhase.STOPPED or not last.incarnation:
             return
-        if last.voters_version < config.timing_version:
-            # The peer may still send at the rate of a slower timing.
-            late_ms = 0
         peer = config.node_name(heartbeat.sender)
-        because = (
-            f"received a heartbeat from {peer} {late_ms} ms late"
-            if late_ms > trip_ms
-            else f"measured a round trip of {trip_ms} ms to {peer}"
-        )
-        if max(late_ms, trip_ms) > HARMLESS_MS:
-            limit_ms = context.timing.down_after_ms() - context.timing.heartbeat_interval_ms
-            self._meter.delayed(max(late_ms, trip_ms), because, down_after_ms=limit_ms, now_ms=context.now_ms)
+        if trip_ms > HARMLESS_MS:
+            assert received.acknowledged_ms is not None
+            because = f"measured a round trip of {trip_ms} ms to {peer}"
+            # Date it by its start, so that a repeated acknowledgement is no second round trip.
+            trip = Delay(length_ms=trip_ms, ended_ms=received.acknowledged_ms + trip_ms, because=because)
+            self._meter.slow_round_trip(heartbeat.sender, trip)
             self._review_ms = 0
+        # A peer with an older version may still send at the rate of a slower timing.
+        if late_ms > HARMLESS_MS and last.voters_version >= config.timing_version:
+            because = f"received a heartbeat from {peer} {late_ms} ms late"
+            gap = Delay(length_ms=late_ms, ended_ms=received.received_ms, because=because)
+            self._record(self._meter, gap, node=context.node if self._is_own(gap) else heartbeat.sender)
+
+    def _is_own(self, gap: Delay) -> bool:
+        """Return whether this node's lease went without renewal while a peer was silent."""
+        if self._pause is not None and abs(gap.began_ms - self._pause.began_ms) < self._pause.length_ms:
+            # The first peer that returned may already have renewed it.
+            return True
+        until_ms = self._quorum.until_ms(gap.ended_ms)
+        lease_ms = base_timing(self._context.timing.profile).lease_ms
+        return until_ms <= gap.ended_ms or until_ms - lease_ms <= gap.began_ms
+
+    def _record(self, meter: DelayMeter, delay: Delay, *, node: NodeId) -> None:
+        """Record a delay that has used up a part of the lease of ``node``."""
+        context, config = self._context, self._context.config
+        assert config is not None
+        self._review_ms = 0
+        if not delay.is_pause or not is_standby(config, node):
+            meter.delayed(delay)
+        if node != context.node:
+            return
+        if delay.is_pause:
+            self._pause = delay
+        if meter.is_relevant(delay) and (self._threat is None or delay.length_ms > self._threat.length_ms):
+            self._threat = delay
+
+    def _was_paused_within(self, period_ms: int) -> bool:
+        return self._pause is not None and self._context.now_ms - self._pause.ended_ms <= period_ms
 
     def measure_witness(self, response_ms: int, decision_ms: int) -> None:
         """Measure a check of the witness. The faster of two counts, since some checks also connect or write."""
-        typical_ms, self._witness_ms = min(response_ms, self._witness_ms), response_ms
-        for need in (need_for_witness(typical_ms), need_for_trial_decision(decision_ms)):
-            self._require(need, beyond_ms=STEPS_MS[0])
+        if not self._was_paused_within(response_ms):
+            self._require(need_for_witness(min(response_ms, self._witness_ms)), beyond_ms=STEPS_MS[0])
+            self._witness_ms = response_ms
+        if self._was_paused_within(decision_ms):
+            self._paused_trial_ms = decision_ms
+        if decision_ms != self._paused_trial_ms:
+            self._require(need_for_trial_decision(decision_ms), beyond_ms=STEPS_MS[0])
 
     def measure_processes(self, count: int) -> None:
         """Record how many processes a release would have to suspend or kill."""
@@ -134,7 +183,7 @@ class TimingMonitor:
     def measure_quorum_disk(self, renewal_ms: int) -> None:
         """Measure a renewal of the disk lease, unless that lease is fixed and so does not follow the profile."""
         config = self._context.config
-        if config is not None and not config.quorum.hold_ms:
+        if config is not None and not config.quorum.hold_ms and not self._was_paused_within(renewal_ms):
             # A cluster with a quorum disk never uses less than the starting lease anyway.
             self._require(need_for_quorum_disk(renewal_ms), beyond_ms=AUTO_START_MS)
 
@@ -149,6 +198,7 @@ class TimingMonitor:
         self._raft_lease_ms, self._short_from_ms, self._review_ms = 0, None, 0
         if not self._context.timing.adaptive:
             self._meter = None
+            self._threat = None
 
     def step(self) -> None:
         """Propose the reports that are due."""
@@ -162,19 +212,33 @@ class TimingMonitor:
             return
         meter = self._meter_for(config, member)
         current_ms = base_timing(config.timing.profile).lease_ms
-        if sync_ms := context.leader.slow_disks.get(context.node):
+        self._review_threat(config, meter)
+        sync_ms = context.leader.slow_disks.get(context.node)
+        if sync_ms and not self._was_paused_within(DISK_PROBE_MS):
             meter.require(need_for_slow_disk(sync_ms), context.now_ms)
         need = meter.need(context.now_ms)
         allowed_ms = limited(config, need).lease_ms
         self._keep_log_working(allowed_ms if allowed_ms > current_ms else 0)
         self._report_need(config, member, need, current_ms)
 
+    def _review_threat(self, config: Config, meter: DelayMeter) -> None:
+        """Let the latest delay count if this node has, or turns out to have had, a group that it cannot suspend."""
+        context, threat = self._context, self._threat
+        if threat is None:
+            return
+        group = self._unsuspendable.find(config, since_ms=threat.began_ms, now_ms=context.now_ms)
+        if group is not None:
+            meter.threatened(group.name, threat)
+        if context.now_ms > threat.ended_ms + context.timing.release_budget_ms + RELEASE_REPORT_MS:
+            self._threat = None
+
     def _meter_for(self, config: Config, member: Node) -> DelayMeter:
         quiet_ms = 1_000 * config.timing_quiet_period_s
         if self._meter is None:
             self._meter = DelayMeter(quiet_ms=quiet_ms)
             known = LeaseNeed(lease_ms=member.needed_lease_ms or AUTO_START_MS, because=member.needed_lease_because)
-            self._meter.assume(known, self._context.now_ms)
+            # The time before now has not been measured.
+            self._meter.require(known, self._context.now_ms)
         self._meter.quiet_ms, self._meter.minimum_ms = quiet_ms, config.minimum_lease_ms
         return self._meter
 

@@ -67,7 +67,10 @@ RECOVERY_MS = 40_000
 """After the faults end, everything that can be online must be online within this time (ten times for ``wan``)."""
 
 OUTAGES_FROM = 30_000_000
-"""From this seed on, a dependency of the resources is unavailable on all nodes for a minute."""
+"""From this seed on, a dependency of the resources is unavailable on all nodes for a minute.
+
+Every fifth cluster also stays at functional level 3 or below, with some nodes of an earlier release.
+"""
 
 STALLS_FROM = 40_000_000
 """From this seed on, the whole cluster stalls, groups have a FailoverDelay, and some suspensions and resumes fail."""
@@ -270,6 +273,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         fencing=True,
         restarts=True,
         types=scenario.types,
+        upgrading=scenario.seed >= OUTAGES_FROM and scenario.seed % 5 == 0,
         aged=scenario.seed >= AGED_FROM,
         newest=scenario.tie_fencing
         or scenario.copies

@@ -172,13 +172,16 @@ class World:
         networks: int = 1,
         types: tuple = (),
         aged: bool = False,
+        upgrading: bool = False,
     ) -> None:
         self._types = types
         self._ageing = Ageing(seed) if aged else None
         self.random = random.Random(seed)
         self.level = LEVEL_MAX if newest or types or seed % 3 else 0
         """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
-        self.older = {node for node in range(1, nodes + 1) if not self.level and seed // 3 >> node % 4 & 1}
+        if upgrading:
+            self.level = min(self.level, older_release.PREVIOUS_LEVEL)
+        self.older = {node for node in range(1, nodes + 1) if self.level < LEVEL_MAX and seed // 3 >> node % 4 & 1}
         """The nodes of such a cluster that have not been upgraded yet."""
         self.short_heartbeats = seed % 2 == 1
         """Every second seed uses the short heartbeats of large clusters, whatever its size."""
@@ -489,7 +492,7 @@ class World:
             sent = self._ageing.heartbeats_sent(self.timing)
         machine.heartbeats = self._make_heartbeats(machine, sent)
         if machine.id in self.older:
-            older_release.downgrade(machine)
+            older_release.downgrade(machine, self.level)
         known = self.log.entries[-1][1] if self.log.entries else None
         members = frozenset(known.nodes if known is not None else ()) | {machine.id}
         try:
@@ -941,7 +944,7 @@ class World:
 
         return SimHeartbeats(
             sent=sent,
-            level=older_release.LEVEL if machine.id in self.older else LEVEL_MAX,
+            level=older_release.supported_level(self.level) if machine.id in self.older else LEVEL_MAX,
             short=self.short_heartbeats,
             node=machine.id,
             boot=boot,

@@ -49,7 +49,11 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
         remedy = "Choose a slower timing profile."
         if lease_ms is None:
             remedy = "Find out what paused the machine."
+        elif timing.adaptive:
+            remedy = (
+                "Groups are suspended meanwhile, and fail over unless they wait. To avoid that at the cost of slower"
+                f" failovers, run: cluster config set MinimumLease={lease_ms}"
+            )
         elif config.level >= 2:
-            setting = f"MinimumLease={lease_ms}" if timing.adaptive else f"TimingProfile={lease_ms}ms"
-            remedy = f"If that can recur, run: cluster config set {setting}"
+            remedy = f"If that can recur, run: cluster config set TimingProfile={lease_ms}ms"
         yield Subject("system", "node", name).warning("lease-too-short", text, remedy)

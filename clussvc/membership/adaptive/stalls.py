@@ -86,13 +86,21 @@ def describe_stall(name: str, stall: Stall, *, level: int) -> str:
     pause_ms = stall_ms + timing.heartbeat_interval_ms
     if pause_ms <= tolerated_pause_ms(timing):
         return f"{text} The lease of {timing.lease_ms} ms tolerates pauses of up to {tolerated_pause_ms(timing)} ms."
+    if timing.adaptive:
+        return f"{text} {describe_wait_for_pause(pause_ms, level=level)}"
     offered = (each for each in (LAN, VM, WAN, CLOUD) if level >= 2 or each.profile in RELEASED_PROFILES)
     settings = [f"TimingProfile={each.profile}" for each in offered if tolerated_pause_ms(each) >= pause_ms][:1]
     if level >= 2 and (lease_ms := lease_for_pause(pause_ms)):
-        settings.append(f"MinimumLease={lease_ms}" if timing.adaptive else f"TimingProfile={lease_ms}ms")
+        settings.append(f"TimingProfile={lease_ms}ms")
     choices = " or ".join(settings)
     text += f" {choices} would tolerate that." if settings else " No timing profile tolerates that."
-    if level >= 2:
-        delay_s = pause_ms // 1_000 + 2
-        text += f" A group with FailoverDelay={delay_s} (seconds) waits for the node instead of failing over."
-    return text
+    return f"{text} {describe_wait_for_pause(pause_ms, level=level)}" if level >= 2 else text
+
+
+def describe_wait_for_pause(pause_ms: int, *, level: int) -> str:
+    """Return how a group can stay on a node that pauses for this long, without a longer lease."""
+    delay_s = pause_ms // 1_000 + 2
+    fixed = f"A group with FailoverDelay={delay_s} (seconds) waits out such a pause."
+    if level < 4:
+        return fixed
+    return f"{fixed} With FailoverDelay=auto it waits about as long as its start takes, up to 9 s."

@@ -72,6 +72,8 @@ class Behaviour:
     """Resources that ignore a stop request and must be terminated."""
     unkillable: set[ResourceId] = field(default_factory=set)
     """Resources that cannot be terminated. Only powering off the machine stops them."""
+    unsuspendable: set[ResourceId] = field(default_factory=set)
+    """Resources whose type does not support suspension."""
     flaky_suspension: bool = False
     """Whether some suspensions and resumes fail."""
     data: SharedData = field(default_factory=SharedData)
@@ -344,6 +346,7 @@ class SimMonitor:
             flaky = behaviour.flaky_suspension and _fails_sometimes("suspend", resource, epoch)
             if flaky or resource in behaviour.unkillable or not self._suspend_ms.get(resource):
                 unable.add(resource)
+        unable |= behaviour.unsuspendable & self.running.keys()
         lost = {self.opened.get(each) for each in unable}
         for resource in [each for each in self.suspended if self.opened.get(each) in lost]:
             if resource not in self._undoing:
@@ -381,7 +384,13 @@ class SimMonitor:
         def answer(left: tuple[ResourceId, ...]) -> None:
             undoing = tuple(sorted(self._undoing - set(left)))
             suspended = tuple(sorted(self.suspended.keys() - self._undoing))
-            self._report(EverythingTerminated(ticket=command.ticket, left=left, undoing=undoing, suspended=suspended))
+            refused = sorted(self._environment.behaviour.unsuspendable.intersection(command.keep))
+            reasons = dict.fromkeys(refused, "its type does not support suspension")
+            self._report(
+                EverythingTerminated(
+                    ticket=command.ticket, left=left, undoing=undoing, suspended=suspended, not_suspended=reasons
+                )
+            )
 
         self._begin_termination(answer, piecemeal=command.piecemeal, keep=command.keep)
 

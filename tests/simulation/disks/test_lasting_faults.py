@@ -13,7 +13,7 @@ from clussvc.core import health, links, node
 from clussvc.core.events import CommandArrived, WitnessChecked
 from clussvc.core.timing import TimingMonitor
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.global_update.updates import Batch, CreateGroup, SetClusterProperties
+from clussvc.global_update.updates import Batch, CreateGroup, SetClusterProperties, SetGroupProperties
 from clussvc.membership.links.working_set import find_handover
 from clussvc.model.records import Author
 from clussvc.model.settings import find_profile
@@ -223,6 +223,7 @@ def test_auto_leaves_time_for_a_slow_quorum_disk():
 def test_maximum_lease_keeps_a_failover_fast_after_a_pause():
     with cluster() as (world, group):
         assert world.do(SetClusterProperties(common={"MaximumLease": 600})) is None
+        assert world.do(SetGroupProperties(group=group, common={"SuspendTimeout": 0})) is None
         for machine in world.nodes.values():
             world.stall(machine, 2_300)
         world.run_for(7_000)

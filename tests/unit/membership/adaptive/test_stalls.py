@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.membership.adaptive.stalls import Stall, StallLog, describe_stall
-from clussvc.model.settings import LAN
+from clussvc.model.settings import LAN, auto_timing
 
 
 def test_reports_are_limited_but_a_much_longer_stall_gets_through():
@@ -44,3 +44,10 @@ def test_the_message_names_what_the_level_offers(stall_ms, level, advice):
     assert message.startswith(f"N1 stalled for {stall_ms} ms")
     assert advice in message
     assert ("FailoverDelay" in message) == (level == 2)
+
+
+def test_auto_advises_waiting_instead_of_a_longer_lease():
+    message = describe_stall("N1", Stall(at_ms=0, stall_ms=1_200, timing=auto_timing(200), unreported=0), level=4)
+
+    assert "FailoverDelay=auto" in message
+    assert "Lease" not in message and "TimingProfile" not in message
