@@ -14,6 +14,7 @@ if TYPE_CHECKING:
         AvailabilityReport,
         Explained,
         FindingRow,
+        IncidentReport,
         LogPage,
         Outages,
         ResourceNeeds,
@@ -77,6 +78,13 @@ def diagnose(since_ms: int = 0) -> list[FindingRow]:
 @OBJECT.query()
 def outages(since_ms: int = 0) -> list[Outages]:
     """Return the downtimes of the cluster, its nodes and its groups since then, with their causes."""
+
+
+@OBJECT.query()
+def incidents(since_ms: int = 0, until_ms: int = 0) -> IncidentReport:
+    """Return the ``incidents`` of all ``nodes``, by default in the last 24 hours. Their ``kind`` is ``pause``,
+    ``outage``, ``stop``, ``suspension`` or ``failover``. The result has the period that the history covers.
+    """
 
 
 @OBJECT.query()

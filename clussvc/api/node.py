@@ -134,6 +134,11 @@ def clear_quarantine(name: str) -> None:
     """End the quarantine of a node that was lost too often."""
 
 
+@OBJECT.change(Role.OPERATOR)
+def clear_failures(name: str) -> None:
+    """Forget the node's recent pauses, lease losses and crashes, and those that all nodes shared."""
+
+
 @OBJECT.change(Role.ADMINISTRATOR)
 def evict(name: str) -> None:
     """Evict a node that is down. The coordinator removes its vote first."""

@@ -73,6 +73,19 @@ def without_times(because: str) -> str:
     return re.sub(_TIMES, "", because)
 
 
+def began_with_stall(record: Record) -> bool:
+    """Return whether a node reports that its outage began with a stall."""
+    return record.because.startswith("it was stalled")
+
+
+def stall_ms(record: Record) -> int:
+    """Return the length of the stall in an event about a stall or a suspension, or 0."""
+    match = re.search(r" stalled for (\d+) ms|, after a stall of (\d+\.\d+) s,", record.message)
+    if match is None:
+        return 0
+    return int(match[1]) if match[1] else round(1_000 * float(match[2]))
+
+
 def with_stall_explained(text: str) -> str:
     """Replace the loss of quorum that a stalled node reports, which is only the effect of the stall."""
     stalled = f"it was stalled, and {describe_missing_votes({}, {})}"
@@ -135,6 +148,17 @@ def reported_late_ms(record: Record) -> int:
     """Return how much later than the failure its report arrived."""
     match = re.search(r"reported (\d+) s later$", record.because)
     return 1_000 * int(match[1]) if match else 0
+
+
+def suspension_ms(record: Record) -> int | None:
+    """Return how long a group was suspended, or None if it was terminated instead."""
+    match = re.match(r" was suspended on \S+ for (\d+\.\d+) s", record.message.removeprefix(f"Group {record.object}"))
+    return round(1_000 * float(match[1])) if match else None
+
+
+def former_owner(record: Record) -> str:
+    """Return the node that a group has left, from the event ``group.moved``."""
+    return record.message.removeprefix(f"Group {record.object} moved from ").partition(" to ")[0]
 
 
 def is_failover_for(record: Record, resource: str) -> bool:

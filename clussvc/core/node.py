@@ -194,7 +194,8 @@ class NodeCore:
             admission.paused(now_ms + context.timing.release_budget_ms)
         if admission.phase is NodePhase.STOPPED:
             return ()
-        if now_ms > self._heartbeats.sender.next_ms:
+        late_ms = now_ms - self._heartbeats.sender.next_ms
+        if late_ms > 0:
             self._timing.measure_tick(self._heartbeats.sender.next_ms)
         if isinstance(event, HeartbeatsReceived):
             self._receive_heartbeats(event)
@@ -209,6 +210,8 @@ class NodeCore:
         if reason := self._health.evaluate(self._resources):
             self._release(reason)
         self._check_membership()
+        if late_ms > 0:
+            self._outages.interruptions.woke_up(min(late_ms, paused_ms))
         if more and admission.phase is NodePhase.MEMBER:
             return ()
         if not (tick_follows and admission.phase is NodePhase.MEMBER and _only_commands(context.actions)):
@@ -760,5 +763,6 @@ class NodeCore:
             network.report_addresses(context.config)
             network.report_interfaces(context.config)
             quorum.report_access(context.config)
+            self._outages.interruptions.report(context.config)
         self._coordinator.step(until_ms)
         self._heartbeats.send(until_ms)

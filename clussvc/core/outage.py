@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from clussvc.core.context import NodeContext
+from clussvc.core.interruptions import InterruptionReporter
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportNodeOutage
 from clussvc.membership.heartbeat import Heartbeat
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.outages.interruptions import InterruptionKind
 from clussvc.model.outages.node import OpenOutage
 from clussvc.model.states import NodePhase
 
@@ -21,6 +23,9 @@ class OutageTracker:
         """``earlier`` is the outage that began with the end of the previous service process."""
         self._context = context
         self.current = earlier
+        self.interruptions = InterruptionReporter(context)
+        self._kind = InterruptionKind.CRASH if earlier is not None and earlier.crashed else None
+        """What the current outage counts as; None if a planned stop caused it."""
         self._serving: dict[NodeId, int] | None = None
         """The incarnations of the other members when the outage began. After a start, when they were first heard."""
         self._declared_down = False
@@ -43,6 +48,19 @@ class OutageTracker:
         )
         self._serving = {node.id: node.incarnation for node in config.nodes.values() if node.up}
         self._declared_down = False
+        self._kind = self._kind_of_loss(config, was_stalled=stalled_from_ms is not None)
+
+    def _kind_of_loss(self, config: Config, *, was_stalled: bool) -> InterruptionKind | None:
+        if self._context.admission.stop_wanted:
+            return None
+        if was_stalled:
+            return InterruptionKind.PAUSE
+        if any(node.stopping for node in config.nodes.values()):
+            return None
+        stopped = sum(node.voter and node.stopped for node in config.nodes.values())
+        if not config.quorum.on_disk and 2 * stopped >= len(config.voters):
+            return None
+        return InterruptionKind.LEASE_LOSS
 
     def step(self) -> None:
         """Watch the other nodes while this one is not a member."""
@@ -79,6 +97,13 @@ class OutageTracker:
     def admitted(self, config: Config) -> None:
         """End the outage and prepare its report."""
         context, outage, self.current = self._context, self.current, None
+        # A node that was declared down does not know for how long the others went on without it.
+        serving = self._serving or {}
+        went_on = any(serving.get(each.sender) == each.incarnation for each in self._members())
+        whole_cluster = not (went_on or self._declared_down)
+        if outage is not None and self._kind is not None:
+            duration_ms = context.now_ms - outage.began_ms
+            self.interruptions.add(self._kind, duration_ms, outage.because, whole_cluster=whole_cluster)
         merged = self._ended is not None and self._request not in config.recent
         if merged and self._ended is not None:
             # The log refuses a report from an earlier incarnation, so the two outages become one.
@@ -86,9 +111,6 @@ class OutageTracker:
         self._ended = self._request = None
         if outage is None or (outage.planned and self._declared_down):
             return
-        # A node that was declared down does not know for how long the others went on without it.
-        serving = self._serving or {}
-        went_on = any(serving.get(each.sender) == each.incarnation for each in self._members())
         report = ReportNodeOutage(
             node=context.node,
             incarnation=context.admission.incarnation,
@@ -97,7 +119,7 @@ class OutageTracker:
             duration_ms=context.now_ms - outage.began_ms,
             uncertainty_ms=min(outage.uncertainty_ms, context.now_ms - outage.began_ms),
             planned=outage.planned,
-            whole_cluster=not (went_on or self._declared_down or merged),
+            whole_cluster=whole_cluster and not merged,
         )
         self._ended = outage, report
 

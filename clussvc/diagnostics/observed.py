@@ -28,6 +28,9 @@ from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.states import NodePhase, NodeState, ResourceState
 from clussvc.model.view import LiveView
 
+ADMISSION_MS = 1_000
+"""The time that a node gets to read its admission, before its next heartbeat must show it as a member."""
+
 
 def is_current(view: LiveView) -> bool:
     """Return whether the node runs its groups and follows the log."""
@@ -87,6 +90,18 @@ def unreachable_nodes(config: Config, view: LiveView) -> set[NodeId]:
         if silent or peer.missing or view.tie:
             found.add(key)
     return found
+
+
+def nodes_without_lease(config: Config, view: LiveView) -> list[NodeId]:
+    """Return the nodes that count as up, although their heartbeats say that they are not members.
+
+    As long as such a node is heard, it is not declared down.
+    """
+    grace_ms = ADMISSION_MS + config.timing.heartbeat_interval_ms
+    admitted = {node for node, uptime in view.trials.items() if uptime.up_ms < grace_ms}
+    released = {node for node, peer in view.peers.items() if peer.released}
+    members = {node.id for node in config.nodes.values() if node.up and not node.stopping}
+    return sorted((released & members) - admitted - unreachable_nodes(config, view))
 
 
 def observed(config: Config, view: LiveView) -> Config:

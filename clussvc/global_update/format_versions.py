@@ -135,6 +135,8 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "MarkRollout": 15,
     "RecordRevision": 15,
     "WithholdGroups": 15,
+    "ReportInterruption": 16,
+    "ClearInterruptions": 16,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -161,6 +163,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
     ),
     "Node": (
         *later_fields("node"),
+        "interruptions",
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("fence_pending", "unfence_failure", "second_copies"),

@@ -21,6 +21,7 @@ from clussvc.diagnostics.rules.link_problems import FAILED, indispensable_nodes,
 from clussvc.diagnostics.status.suspended import suspension_of
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.groups.reporting.status import GroupSummary, group_summary
+from clussvc.groups.stability import unstable_nodes
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.connections import connection_families
@@ -138,12 +139,25 @@ def _nodes(data: MetricsInput) -> Iterator[Metric]:
     yield build.gauge("node_loss_bearable", text, "node", bearable)
     unfenced = [(node.name, bool(node.fence_failure)) for node in nodes]
     yield build.gauge("node_fence_failed", "Whether the node could not be fenced.", "node", unfenced)
+    yield from _stability(data)
     interfaces = [
         (config.node_name(node), network.name, state is InterfaceState.UP)
         for network in config.all_networks
         for node, state in interface_states(config, network).items()
     ]
     yield build.gauge("interface_up", "Whether the node's interface on the network is up.", "node network", interfaces)
+
+
+def _stability(data: MetricsInput) -> Iterator[Metric]:
+    nodes = data.config.nodes.values()
+    build = FamilyBuilder(data.config.name)
+    codes = ("node-unstable", "node-without-lease")
+    failing = {problem.node for problem in data.assessment.problems if problem.code in codes}
+    text = "Whether the node counts as up, but holds no lease or keeps losing it."
+    yield build.gauge("node_unstable", text, "node", [(node.name, node.name in failing) for node in nodes])
+    avoided = unstable_nodes(data.config)
+    text = "Whether groups prefer other nodes, because the node keeps pausing or losing its lease."
+    yield build.gauge("node_avoided", text, "node", [(node.name, node.id in avoided) for node in nodes])
 
 
 def _groups(data: MetricsInput) -> Iterator[Metric]:

@@ -17,6 +17,7 @@ from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, Node
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, PropertyValue
 from clussvc.model.operations import Operation
+from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, code_in
@@ -161,6 +162,8 @@ class Node:
     """The wall-clock times in ms at which the node failed without a clean stop, as long as they count towards
     quarantine.
     """
+    interruptions: tuple[Interruption, ...] = ()
+    """Its latest pauses, lease losses and crashes, oldest first. Set from functional level 4 on."""
     quarantined_until_ms: int = 0
     """The node is not admitted before this wall-clock time because it failed too often; 0 if not quarantined."""
     fence_failure: str = ""

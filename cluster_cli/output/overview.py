@@ -102,6 +102,8 @@ def _node_table(nodes: Sequence[Data], paint: Paint, columns: int | None) -> lis
 
 
 def _node_state(node: Data) -> str:
+    if node.get("avoided") and node["state"] == "Up":
+        return "Up (avoided)"
     return "Excluded" if node.get("excluded") else str(node["state"])
 
 

@@ -40,6 +40,13 @@ groups:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} could not be fenced
           description: "It may still run resources, or hold up its groups; 'cluster node' shows what to do."
 
+      - alert: ClussvcNodeUnstable
+        expr: max by (cluster, node) (clussvc_node_unstable) == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }} holds no lease, or keeps losing it
+
       - alert: ClussvcNodeDown
         expr: max by (cluster, node) (clussvc_node_state{state="Down"} and on (cluster, instance) clussvc_quorate == 1) == 1
         for: 5m

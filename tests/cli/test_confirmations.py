@@ -191,5 +191,5 @@ def test_previews_say_when_and_why_a_group_fails_back(running):
 
     preview = running("node NODE1 /resume /whatif")
 
-    reason = "a node that it prefers to NODE3 has joined or been resumed; NODE2 is the best one that can take it"
+    reason = "a node that it prefers to NODE3 has become available; NODE2 is the best one that can take it"
     assert f"Group WEB would fail back to NODE2: {reason}." in preview

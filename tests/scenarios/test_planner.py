@@ -35,6 +35,7 @@ from clussvc.global_update.instances import with_instances
 from clussvc.global_update.result import with_groups, with_resources
 from clussvc.global_update.updates import (
     AssignGroup,
+    ClearInterruptions,
     CreateGroup,
     DenyFailover,
     GroupReleased,
@@ -50,6 +51,7 @@ from clussvc.global_update.updates import (
     RemoveNode,
     RemovePossibleOwner,
     ReportInterfaces,
+    ReportInterruption,
     RequestFailover,
     ResumeNode,
     SetGroupProperties,
@@ -61,6 +63,7 @@ from clussvc.groups.planning.planner import Plan, plan
 from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
@@ -253,6 +256,13 @@ def node_of(number: NodeId, name: str, words: str, *, networks: int) -> Node:
     )
 
 
+def stall(world: World, name: str, count: int, interval_ms: int) -> None:
+    for _ in range(count):
+        world.now_ms += interval_ms
+        pause = Interruption(kind=InterruptionKind.PAUSE, ended_ms=world.now_ms, duration_ms=2_000, because="a stall")
+        world.do(ReportInterruption(node=world.node(name), interruption=pause))
+
+
 def happen(world: World, event: str) -> None:
     """Apply one event of a scenario."""
     config = world.config
@@ -274,6 +284,10 @@ def happen(world: World, event: str) -> None:
         case [name, "returns"]:
             node = config.nodes[world.node(name)]
             world.do(NodeUp(node=node.id, incarnation=node.incarnation, boot=node.boot + 1, attempt=1))
+        case [name, "stalls", count, "times", "every", hours, "h"]:
+            stall(world, name, int(count), int(hours) * HOUR_MS)
+        case [name, "is", "cleared"]:
+            world.do(ClearInterruptions(node=world.node(name)))
         case [name, "is", "paused"]:
             world.do(PauseNode(node=world.node(name)))
         case [name, "is", "resumed"]:

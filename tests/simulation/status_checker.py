@@ -95,7 +95,7 @@ class StatusChecker:
         if outage is None and first_ms is not None:
             last_ms = max(first_ms, core._context.now_ms)
             began_ms = last_ms - (last_ms - first_ms) % UNCERTAINTY_MS
-            outage = OpenOutage(began_ms=began_ms, uncertainty_ms=UNCERTAINTY_MS, because=POWER_LOSS)
+            outage = OpenOutage(began_ms=began_ms, uncertainty_ms=UNCERTAINTY_MS, because=POWER_LOSS, crashed=True)
         self.signs_of_life[machine.id] = outage
 
     def start(self) -> None:

@@ -24,7 +24,7 @@ from clussvc.diagnostics.explain import present
 from clussvc.diagnostics.explain.causes import own_problems, underlying_problems
 from clussvc.diagnostics.explain.network_loss import describe_network
 from clussvc.diagnostics.history import operations, past, patterns
-from clussvc.diagnostics.observed import is_current, unreachable_nodes
+from clussvc.diagnostics.observed import is_current, nodes_without_lease, unreachable_nodes
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.report import cluster_report, problem_rows
@@ -51,6 +51,7 @@ if TYPE_CHECKING:
         AvailabilityReport,
         Explained,
         FindingRow,
+        IncidentReport,
         LogPage,
         Outages,
         ResourceNeeds,
@@ -144,6 +145,9 @@ class InsightHandler(Handler):
                 for each in others
             )
             return [present.unsafe_shutdown(node), *reasons]
+        for other in nodes_without_lease(self.config, self.access.view()):
+            if other != node.id:
+                return [present.unsafe_shutdown(node), f"{self.config.node_name(other)} holds no lease."]
         if reason := indispensable_nodes(self.config, self.access.view()).get(node.id):
             return [present.unsafe_shutdown(node), reason]
         stored = quorum_checks.config_with_access(self.access)
@@ -307,6 +311,15 @@ class InsightHandler(Handler):
     @answers(api.insight.outages)
     def outages(self, since_ms: int = 0) -> list[Outages]:
         return [*map(encoded, self._evidence.timeline(since_ms))]
+
+    @answers(api.insight.incidents)
+    def incidents(self, since_ms: int = 0, until_ms: int = 0) -> IncidentReport:
+        now_ms = wall_ms()
+        until_ms = min(until_ms or now_ms, now_ms)
+        since_ms = since_ms or max(0, until_ms - DAY_MS)
+        if not 0 <= since_ms < until_ms:
+            raise BadArgument("The period must begin in the past, and before its end.")
+        return self._evidence.incidents(since_ms, until_ms)
 
     @answers(api.insight.availability)
     def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:

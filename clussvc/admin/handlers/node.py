@@ -211,6 +211,10 @@ class NodeHandler(Handler):
     def clear_quarantine(self, name: str) -> Update:
         return updates.ClearQuarantine(node=self.node(name).id)
 
+    @makes(api.node.clear_failures)
+    def clear_failures(self, name: str) -> Update:
+        return updates.ClearInterruptions(node=self.node(name).id)
+
     @makes(api.node.evict)
     def evict(self, name: str) -> Update:
         return updates.EvictNode(node=self.node(name).id)

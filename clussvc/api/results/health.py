@@ -123,6 +123,7 @@ class NodeHealth(TypedDict):
     state: str
     health: str
     excluded: bool
+    avoided: bool
     addresses: list[str]
     site: str
     groups: int

@@ -9,6 +9,7 @@ from clussvc.diagnostics.history.availability import GroupAvailability
 from clussvc.diagnostics.history.timeline import TimelineRow
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
+from clussvc.model.outages.incidents import NodeIncidents
 from clussvc.model.problems import Problem
 from clussvc.model.records import ValueChange
 from clussvc.model.suggestions import Action
@@ -101,6 +102,13 @@ class AvailabilityReport(TypedDict):
     until_ms: int
     at_ms: int
     groups: list[Encoded[GroupAvailability]]
+    notes: list[str]
+
+
+class IncidentReport(TypedDict):
+    since_ms: int
+    until_ms: int
+    nodes: list[Encoded[NodeIncidents]]
     notes: list[str]
 
 

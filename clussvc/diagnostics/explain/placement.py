@@ -105,7 +105,7 @@ def _because(group: Group) -> str:
 def _candidates(
     config: Config, group: Group, resources: list[Resource], hosting: Hosting, now_ms: int
 ) -> Iterator[Candidate]:
-    avoided = {**unready_nodes(config, resources), **failed_network_nodes(config, resources)}
+    avoided = {**hosting.unstable, **unready_nodes(config, resources), **failed_network_nodes(config, resources)}
     failed = unresolved_failures(config, resources, now_ms)
     for node in node_list(config, group):
         name = config.node_name(node)

@@ -62,6 +62,9 @@ def describe_node(found: Assessment, node: Node) -> Iterator[tuple[str, list[str
             lines.append(problem.sentence if refers_here else problem.with_next_step)
     if lines:
         yield "Problems:", lines
+    for problem in found.latent:
+        if problem.code == "node-avoided" and problem.node == node.name:
+            yield "Placement:", [f"{problem.cause}.", problem.next_step]
     if obstacle := link_obstacle(found.config, found.view, node.id):
         yield "Links:", [f"At present, {obstacle[0]}.", obstacle[1]]
 
@@ -121,7 +124,7 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
     hosting = Hosting.of(config)
     # The group's own site rule is explained below, together with the command that overrides it.
     members = [replace(group, site_failover="automatic"), *with_followers(hosting.outlook, group)[1:]]
-    tested = {node: target_obstacle(hosting, members, node, Purpose.RETURN, now_ms) for node in better}
+    tested = {node: target_obstacle(hosting, members, node, Purpose.FAILBACK, now_ms) for node in better}
     obstacles = {node: test.because if test and test.until_ms is None else None for node, test in tested.items()}
     automatic = group.auto_failback and failback_is_pending(group) and not group.moved_by_hand
     failed = {} if automatic else unresolved_failures(config, resources, now_ms)

@@ -9,7 +9,7 @@ from typing import Final
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.outages import EventIndex, Outage, client_networks
 from clussvc.diagnostics.history.patterns import PROBLEM_CODES
-from clussvc.model.config import Config
+from clussvc.model.config import Config, Group
 from clussvc.model.records import HistoryEntry
 
 ROWS_MAX: Final = 100
@@ -55,13 +55,9 @@ def _all(config: Config, entries: Sequence[HistoryEntry]) -> Iterator[tuple[str,
     index = EventIndex(entries)
     yield "cluster", config.name, list(_of_cluster(index))
     for node in config.nodes.values():
-        yield "node", node.name, list(_of_node(index, node.name))
+        yield "node", node.name, [downtime for _, downtime in node_outages(index, node.name)]
     for group in config.groups.values():
-        resources = list(config.resources_of(group.id))
-        outages = index.history(
-            group.name, [each.name for each in resources], client_networks(config, resources)
-        ).outages
-        outages += index.farm_outages(config, group)
+        outages = group_outages(config, index, group) + index.farm_outages(config, group)
         yield "group", group.name, [_downtime(each, each.ended_ms) for each in outages]
 
 
@@ -71,7 +67,15 @@ def _of_cluster(index: EventIndex) -> Iterator[Downtime]:
             yield _downtime(Outage([entry], onset=onset), entry.at_ms)
 
 
-def _of_node(index: EventIndex, name: str) -> Iterator[Downtime]:
+def group_outages(config: Config, index: EventIndex, group: Group) -> list[Outage]:
+    """Return the outages of a group or an instance."""
+    resources = list(config.resources_of(group.id))
+    names = [resource.name for resource in resources]
+    return index.history(group.name, names, client_networks(config, resources)).outages
+
+
+def node_outages(index: EventIndex, name: str) -> Iterator[tuple[Outage, Downtime]]:
+    """Yield each loss of a node, with the period until its next admission."""
     events = [each for each in index.events_of("node", [name]) if each.record.name in LOSSES]
     admitted_ms = 0
     for at, entry in enumerate(events):
@@ -79,8 +83,9 @@ def _of_node(index: EventIndex, name: str) -> Iterator[Downtime]:
         # A readmission that the node has not explained has no known start.
         if onset is not None and (onset.reports or not is_admission):
             ends = (events[each].at_ms for each in range(at, len(events)) if events[each].record.name == "node.up")
-            gap = _downtime(Outage([entry], onset=onset), next(ends, None))
-            yield replace(gap, began_ms=max(gap.began_ms, min(admitted_ms, entry.at_ms)))
+            outage = Outage([entry], onset=onset)
+            gap = _downtime(outage, next(ends, None))
+            yield outage, replace(gap, began_ms=max(gap.began_ms, min(admitted_ms, entry.at_ms)))
         admitted_ms = entry.at_ms if is_admission else admitted_ms
 
 

@@ -25,6 +25,7 @@ from clussvc.membership.adaptive.policy import describe_lengthened_lease
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
+from clussvc.model.outages.interruptions import avoided_series
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, agent_type
 from clussvc.model.resources.resource_type import claimed
@@ -115,6 +116,7 @@ def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> NodeH
         "state": found.node_state(node).value,
         "health": found.node_health(node).value,
         "excluded": found.is_current and is_excluded(node, found.view),
+        "avoided": bool(avoided_series(node.interruptions)),
         "addresses": list(node.addresses),
         "site": displayed_site(found.config, node),
         "groups": groups if found.is_current else 0,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.observed import unreachable_nodes
+from clussvc.diagnostics.observed import nodes_without_lease, unreachable_nodes
 from clussvc.diagnostics.resilience import Resilience
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.model.problems import Health
@@ -21,6 +21,13 @@ def tolerance_obstacle(found: Assessment, *, links: bool = True) -> Resilience |
     because = [
         f"{found.config.node_name(each)} is unreachable." for each in unreachable_nodes(found.config, found.view)
     ]
+    for node in nodes_without_lease(found.config, found.view):
+        because.append(f"{found.config.node_name(node)} holds no lease.")
+    for problem in found.problems:
+        if problem.code == "node-unstable":
+            because.append(f"{problem.node} keeps losing its lease.")
+        elif problem.code == "quorum-unstable":
+            because.append("The cluster keeps losing quorum.")
     if found.view.leaderless:
         because.append(f"{found.config.node_name(found.view.node)} reaches no coordinator, so failovers wait.")
     failed = dict.fromkeys(each.group for each in found.problems if each.health is Health.FAILED and each.group)

@@ -19,7 +19,6 @@ from clussvc.global_update.apply import (
     nodes,
     notices,
     operations,
-    outages,
     ownership,
     relations,
     resource_types,
@@ -30,6 +29,8 @@ from clussvc.global_update.apply import (
 )
 from clussvc.global_update.apply.credentials import api_tokens, certificates
 from clussvc.global_update.apply.network import networks
+from clussvc.global_update.apply.outages import interruptions
+from clussvc.global_update.apply.outages.node import report_node_outage
 from clussvc.global_update.apply.quorum import access, change, timing, witness
 from clussvc.global_update.apply.replicas import sync_set
 from clussvc.global_update.result import Result
@@ -84,6 +85,8 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.ReportUnfencing: fencing.report_unfencing,
     updates.ReportNodeFault: nodes.report_node_fault,
     updates.ClearQuarantine: nodes.clear_quarantine,
+    updates.ReportInterruption: interruptions.report_interruption,
+    updates.ClearInterruptions: interruptions.clear_interruptions,
     updates.CreateFenceDevice: fencing.create_fence_device,
     updates.RecordFencing: fencing.record_fencing,
     updates.DeleteFenceDevice: fencing.delete_fence_device,
@@ -129,7 +132,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
 
 TIMED_HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any, int], Result]]] = {
     updates.ReportStates: states.report_states,
-    updates.ReportNodeOutage: outages.report_node_outage,
+    updates.ReportNodeOutage: report_node_outage,
     updates.MoveGroup: ownership.move_group,
     updates.AssignGroup: ownership.assign_group,
     updates.RequestFailover: ownership.request_failover,

@@ -54,6 +54,7 @@ from clussvc.global_update.updates.maintenance_mode import SetMaintenanceMode
 from clussvc.global_update.updates.members import AdmitNode, EvictNode, RemoveNode, SetNodeAddresses, SetVoter
 from clussvc.global_update.updates.networks import ReportInterfaces, SetNetworkPriorities, SetNetworkProperties
 from clussvc.global_update.updates.nodes import (
+    ClearInterruptions,
     ClearQuarantine,
     ConfirmNodeDown,
     FencingFailed,
@@ -62,6 +63,7 @@ from clussvc.global_update.updates.nodes import (
     NodeSettled,
     NodeUp,
     PauseNode,
+    ReportInterruption,
     ReportNodeFault,
     ReportNodeOutage,
     ResumeNode,
@@ -199,6 +201,8 @@ Update = (
     | ReportNodeFault
     | ReportNodeOutage
     | ClearQuarantine
+    | ReportInterruption
+    | ClearInterruptions
     | PauseNode
     | WithholdGroups
     | ResumeNode

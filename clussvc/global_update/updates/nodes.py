@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.tags import tagged
 
 
@@ -174,3 +175,22 @@ class SetNodeAttributes:
     transient: bool = False
     by_agent: bool = False
     """Agents may write in every monitor action, so their changes cause no events."""
+
+
+@tagged("ReportInterruption")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportInterruption:
+    """A node adds a pause, lease loss or crash that has ended to its record."""
+
+    node: NodeId
+    interruption: Interruption
+
+
+@tagged("ClearInterruptions")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClearInterruptions:
+    """Forget a node's interruptions. An administrator's request also forgets those that count against no node."""
+
+    node: NodeId
+    expired_ms: int = 0
+    """Set by the coordinator, as a precondition: the time of the last interruption in the series that has ended."""

@@ -18,6 +18,7 @@ from clussvc.global_update.updates import Batch, DropVote, NodeDown, Proposal, U
 from clussvc.groups.planning.failback_delay import UptimeTracker
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.start_timeout import move_unstarted
+from clussvc.groups.stability import expired_series, next_review_ms
 from clussvc.membership import regroup
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
@@ -104,13 +105,13 @@ def coordinate(
         planned = _plan_one_batch(
             expected, now_ms=wall_ms, unfit=unfit, uptimes=uptimes, down_ms=down_ms, holds_elapsed=holds_elapsed
         )
+    updates = (*members, *planned.updates, *expired_series(config, wall_ms)) if planned else ()
     # Start timeouts are decided on the current configuration, so only when nothing else changes in this batch.
-    quiet = not members and not (planned and planned.updates)
-    start_timeout_moves = move_unstarted(config, unstarted, unfit=unfit, wall_ms=wall_ms) if unstarted and quiet else ()
+    overdue = move_unstarted(config, unstarted, unfit=unfit, wall_ms=wall_ms) if unstarted and not updates else ()
     return Coordination(
-        updates=(*members, *(planned.updates if planned else ()), *start_timeout_moves)[:UPDATES_PER_BATCH_MAX],
+        updates=(*updates, *overdue)[:UPDATES_PER_BATCH_MAX],
         planned=planned is not None,
-        next_wall_ms=planned.next_ms if planned else None,
+        next_wall_ms=next_review_ms(config, planned.next_ms) if planned else None,
         add_log_members=votes.add_log_members,
         remove_log_members=votes.remove_log_members,
     )

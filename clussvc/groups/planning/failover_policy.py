@@ -128,7 +128,7 @@ def _failback_reason(config: Config, group: Group, target: NodeId) -> str:
         return f"{name} is in its preferred site {preferred_site_of(config, group)} and can take it"
     if better_owners(config, group) == (target,) or group.released_cause is MoveCause.NETWORK_FAILURE:
         return f"{name} can take it again and is preferred to {owner}"
-    return f"a node that it prefers to {owner} has joined or been resumed; {name} is the best one that can take it"
+    return f"a node that it prefers to {owner} has become available; {name} is the best one that can take it"
 
 
 def failback(
@@ -156,7 +156,7 @@ def failback(
     if any(is_held(hosting.outlook, follower) for follower in members[1:]):
         return None
     for node in higher:
-        obstacle = target_obstacle(hosting, members, node, Purpose.RETURN, now_ms)
+        obstacle = target_obstacle(hosting, members, node, Purpose.FAILBACK, now_ms)
         if obstacle is not None and obstacle.until_ms is None:
             continue
         better = _failback_reason(config, group, node)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.groups.stability import unstable_nodes
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import StartWait
@@ -26,11 +27,13 @@ class Hosting:
     """
     unhealthy: Mapping[NodeId, str] = field(default_factory=dict)
     """Nodes that the configuration shows as up but that are unhealthy, each with the reason. They get no groups."""
+    unstable: Mapping[NodeId, str] = field(default_factory=dict)
+    """Nodes that keep pausing or losing their lease, each with the reason. They rank last."""
 
     @classmethod
     def of(cls, config: Config, unfit: Mapping[NodeId, str] | None = None) -> Hosting:
         """Build the table from each group's move target or, without one, its owner."""
-        hosting = cls(outlook=Outlook(config), unhealthy=unfit or {})
+        hosting = cls(outlook=Outlook(config), unhealthy=unfit or {}, unstable=unstable_nodes(config))
         for group in config.groups.values():
             if not group.anti_affinity and group.instance_of is None:
                 continue

@@ -38,12 +38,15 @@ class Purpose(IntEnum):
     """What an optional move is for, by rising urgency. It may break only the preferences that are less urgent."""
 
     BALANCE = 0
-    """Rebalancing, and restoring anti-affinity."""
-    RETURN = 1
-    """Failback, and the return after a drain."""
-    SOFT_PROVIDER = 2
+    """``cluster rebalance``."""
+    SEPARATE = 1
+    """Restoring anti-affinity."""
+    FAILBACK = 2
+    RETURN = 3
+    """The return after a drain."""
+    SOFT_PROVIDER = 4
     """Leaving a node on which a soft local provider is down."""
-    UNBLOCK = 3
+    UNBLOCK = 5
     """Letting another group run."""
 
 
@@ -76,6 +79,7 @@ def _disadvantages(hosting: Hosting, members: Sequence[Group], node: NodeId, pur
     config, moving = hosting.outlook.config, {member.id for member in members}
     if purpose < Purpose.UNBLOCK and members[0].instance_of is None and awaits_dependent(hosting.outlook, members):
         yield "a dependent group has yet to find its node"
+    yield _instability(hosting, members[0], node, purpose)
     for member in without_inner_dependencies(config, members):
         yield failed_network_nodes(config, config.resources_of(member.id)).get(node)
         doubtful = doubtful_network_nodes(config, config.resources_of(member.id))
@@ -92,6 +96,18 @@ def _disadvantages(hosting: Hosting, members: Sequence[Group], node: NodeId, pur
             if rival not in moving and (rival not in hosting.idle or config.level < 2):
                 name = config.groups[rival].name
                 yield f"{config.node_name(node)} hosts {name}, which has anti-affinity with {member.name}"
+
+
+def _instability(hosting: Hosting, group: Group, node: NodeId, purpose: Purpose) -> str | None:
+    """Return why the group does not move to an unstable node.
+
+    A move that the node's return triggers would be repeated after every pause. One that follows a command is not, so
+    it is allowed if the owner is no better.
+    """
+    follows_command = purpose in (Purpose.BALANCE, Purpose.RETURN)
+    if purpose >= Purpose.SOFT_PROVIDER or (follows_command and group.owner in hosting.unstable):
+        return None
+    return hosting.unstable.get(node)
 
 
 def _delays(config: Config, group: Group, node: NodeId, purpose: Purpose, now_ms: int) -> Iterator[Obstacle]:
@@ -116,6 +132,6 @@ def _retry_delay_ms(group: Group, failed_ms: int, restart_period_ms: int, purpos
     if failovers and failovers >= group.failover_threshold:
         # If it failed there again, it could not leave.
         return period_ms
-    if purpose is Purpose.BALANCE or failovers >= len(RETRY_MS):
+    if purpose <= Purpose.SEPARATE or failovers >= len(RETRY_MS):
         return restart_period_ms
     return min(RETRY_MS[failovers], restart_period_ms)

@@ -18,7 +18,7 @@ applies (:mod:`clussvc.groups.planning.sites`).
 Anti-affinity (AntiAffinityClassNames) is a soft constraint: the first candidate that hosts no group of the same class
 is chosen. The rule is ignored only if every candidate hosts one, or if the group keeps failing on all that do not.
 Likewise, a node is the last resort if a client network that the group needs has failed there, or if its readiness check
-for the group has failed.
+for the group has failed. An unstable node (:mod:`clussvc.groups.stability`) comes after the others in the order.
 
 The other constraints are hard. A node that has an instance of a parallel group is not a candidate for another instance.
 A Leadership resource goes only to a node whose replica may be promoted, and among those to one with the best promotion
@@ -199,12 +199,12 @@ def choose_target(
     elsewhere = outside_best_site(config, group, cause, eligible, failed)
     _narrow(eligible, reasons, elsewhere)
     ranked = _ranked(hosting.outlook, group, cause, eligible, failed)
-    order = [node for node in ranked if node in eligible]
+    order = _stable_first([node for node in ranked if node in eligible], hosting, failed)
     if (node := _followed_node(hosting.outlook, group, cause, eligible - failed)) is not None:
         what = f"{config.node_name(node)} runs {group.failover_follows} (FailoverFollows)"
     else:
         node, avoided, remark = _with_anti_affinity(config, group, order, hosting, failed)
-        reasons |= avoided
+        reasons |= avoided | _passed_over(order, node, hosting)
         chosen = _choice_text(hosting.outlook, group, cause, node, eligible, exclude)
         if elsewhere:
             chosen += site_remark(config, group, node)
@@ -213,8 +213,9 @@ def choose_target(
         what += f"; it displaces {', '.join(each.name for each in victims[:5])}"
     if node in network_failed:
         what += f"; every candidate has lost a network that {group.name} needs"
-    if node in not_ready:
-        what += f"; but {not_ready[node]}"
+    for doubts in (not_ready, hosting.unstable):
+        if node in doubts:
+            what += f"; but {doubts[node]}"
     earlier = ranked[: ranked.index(node)] if len(eligible) > 1 or node in group.preferred_owners else list(reasons)
     # Leave out the last owner and the requested target. The caller explains why the group does not go to those nodes.
     known = (group.owner, group.move.to if group.move is not None else None, *elsewhere)
@@ -252,6 +253,21 @@ def _narrow(eligible: set[NodeId], reasons: dict[NodeId, str], avoided: Mapping[
     if avoided and eligible - avoided.keys():
         reasons.update((node, reason) for node, reason in avoided.items() if node in eligible)
         eligible.difference_update(avoided)
+
+
+def _stable_first(order: list[NodeId], hosting: Hosting, failed: set[NodeId]) -> list[NodeId]:
+    """Move the unstable nodes behind the others, except those on which the group has failed, which keep their turns."""
+    if not hosting.unstable:
+        return order
+    untried = sorted((node for node in order if node not in failed), key=lambda node: node in hosting.unstable)
+    return untried + [node for node in order if node in failed]
+
+
+def _passed_over(order: list[NodeId], chosen: NodeId, hosting: Hosting) -> dict[NodeId, str]:
+    """Return the unstable candidates to which a stable one was preferred, each with the reason."""
+    if chosen in hosting.unstable:
+        return {}
+    return {node: reason for node, reason in hosting.unstable.items() if node in order}
 
 
 def _followed_node(outlook: Outlook, group: Group, cause: MoveCause, eligible: set[NodeId]) -> NodeId | None:

@@ -33,7 +33,7 @@ def rebalance(config: Config, *, now_ms: int) -> list[MoveGroup]:
     count = -1
     while count < len(draft.updates):
         count = len(draft.updates)
-        for rule in (_prefers_another_node, _exceeds_limit, _breaks_anti_affinity, _misses_provider, _is_crowded):
+        for rule in _RULES:
             for group in groups:
                 _try_rule(draft, group, rule)
     return [each for each in draft.updates if isinstance(each, MoveGroup)]
@@ -87,3 +87,20 @@ def _is_crowded(draft: Draft, group: Group, owner: NodeId) -> Improvement | None
     load, size = draft.outlook.load, len(with_followers(draft.outlook, group))
     lighter = [each for each in conflict_free_nodes(draft, group) if load[each][0] + size < load[owner][0]]
     return (f"{draft.config.node_name(owner)} runs more groups than the new node", lighter) if lighter else None
+
+
+def _has_unstable_owner(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
+    unstable = draft.hosting.unstable
+    if owner not in unstable:
+        return None
+    return unstable[owner], [node for node in conflict_free_nodes(draft, group) if node not in unstable]
+
+
+_RULES: Final = (
+    _has_unstable_owner,
+    _prefers_another_node,
+    _exceeds_limit,
+    _breaks_anti_affinity,
+    _misses_provider,
+    _is_crowded,
+)

@@ -33,6 +33,8 @@ class OpenOutage:
     """How much later the outage may have begun."""
     because: str
     planned: bool = False
+    crashed: bool = False
+    """The previous service process ended without a shutdown."""
 
 
 def with_times(because: str, duration_ms: int, uncertainty_ms: int) -> str:

@@ -93,6 +93,8 @@ HISTORY: Final = {
     "node.paused node.resumed": "A node was paused or drained, or was resumed.",
     "node.quarantined": "A node was quarantined for failing too often.",
     "node.quarantine-cleared": "The quarantine of a node ended.",
+    "node.unstable": "A node keeps pausing or losing its lease, so groups prefer other nodes.",
+    "node.stable": "The pauses and lease losses of a node have expired, or were cleared.",
     "node.quorum-unusable node.quorum-usable": "A node cannot use the quorum disk or witness, or can again.",
     "node.unready node.ready": "A node cannot run a resource, or can again.",
     "node.stalled": "A node was stalled for a large part of its lease.",

@@ -88,6 +88,7 @@ def earlier_outage(
         uncertainty_ms=max(0, min(record["uncertainty_ms"], latest_ms)),
         because="; then ".join(filter(None, (because, ending))),
         planned=record["planned"],
+        crashed=bool(ending) and not record["planned"],
     )
 
 

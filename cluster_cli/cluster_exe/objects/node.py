@@ -48,6 +48,7 @@ NODE = ObjectSpec(
         ),
         action("NAME /fence", "node fence", help="Power the machine off now with its fence devices (STONITH)."),
         action("NAME /clearquarantine", "node clear-quarantine"),
+        action("NAME /clearfailures", "node clear-failures"),
         query("/listinterfaces|listint|listinterface", help="Show the node's network interfaces.", run=_interfaces),
         query("/attributes", "node attributes"),
         action("NAME /setattribute:NAME=VALUE", "node set-attribute"),

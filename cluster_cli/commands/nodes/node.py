@@ -377,6 +377,14 @@ def confirm_down(session: Session, node: str) -> Screen:
     return common.table(session, "node", node)
 
 
+@change("node clear-failures")
+@_NAME
+def clear_failures(session: Session, node: str) -> Screen:
+    """Forget a node's recent pauses and lease losses, so that groups may fail back to it."""
+    session.change(api.node.clear_failures(node))
+    return common.table(session, "node", node)
+
+
 @change("node clear-quarantine")
 @_NAME
 def clear_quarantine(session: Session, node: str) -> Screen:

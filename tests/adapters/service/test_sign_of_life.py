@@ -38,14 +38,14 @@ def test_the_outage_begins_at_the_newest_record(tmp_path, machine_up_ms, status,
     (tmp_path / "watchdog0").mkdir()
     (tmp_path / "watchdog0" / "bootstatus").write_text(f"{status}\n")
     assert read(tmp_path, machine_up_ms=machine_up_ms) == OpenOutage(
-        began_ms=-59_000, uncertainty_ms=5_000, because=because
+        began_ms=-59_000, uncertainty_ms=5_000, because=because, crashed=True
     )
 
 
 def test_a_loss_of_quorum_and_self_fencing_survive_the_reset(tmp_path):
     write(tmp_path, 100, OpenOutage(began_ms=0, because="quorum was lost"), fence="DB hangs")
     assert read(tmp_path) == OpenOutage(
-        began_ms=-60_000, because="quorum was lost; then it self-fenced, because DB hangs"
+        began_ms=-60_000, because="quorum was lost; then it self-fenced, because DB hangs", crashed=True
     )
 
 

@@ -30,6 +30,7 @@ WITHOUT_A_COMMAND = {
     "Resource.metrics": "It feeds the web console.",
     "Node.samples": "It feeds the charts of the web console.",
     "Insight.outages": "It feeds the timeline of the web console.",
+    "Insight.incidents": "It feeds the timeline of the web console.",
     "Insight.shutdown_check": "It is part of 'node explain'.",
     "Upkeep.sign_in": "Only the console process may send it.",
     "Upkeep.sign_in_refused": "Only the console process may send it.",

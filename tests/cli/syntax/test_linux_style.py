@@ -193,6 +193,7 @@ NEED_MORE = {
     "node set-attribute N site=a --transient": "node N /setattribute:site=a /transient",
     "node delete-attribute N site": "node N /deleteattribute:site",
     "node clear-quarantine N": "node N /clearquarantine",
+    "node clear-failures N": "node N /clearfailures",
     "mirror list --all": ". mirror",
     "mirror show G": "mirror G",
     "mirror wait G --timeout 1": "mirror G /wait:1",

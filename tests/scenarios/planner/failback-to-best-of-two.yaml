@@ -7,5 +7,5 @@ event: [NODE2 returns]
 plan:
   - move SQL NODE3 -> NODE2 (failback)
 because:
-  - 'failback: a node that it prefers to NODE3 has joined or been resumed; NODE2 is the best one that can take it'
+  - 'failback: a node that it prefers to NODE3 has become available; NODE2 is the best one that can take it'
 then: {SQL: NODE2}

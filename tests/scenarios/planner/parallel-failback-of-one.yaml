@@ -7,5 +7,5 @@ event: [NODE1 dies, everything settles, NODE1 returns]
 plan:
   - move WEB#1 SPARE -> NODE1 (failback)
 because:
-  - 'failback: a node that it prefers to SPARE has joined or been resumed; NODE1 is the best one that can take it'
+  - 'failback: a node that it prefers to SPARE has become available; NODE1 is the best one that can take it'
 then: {WEB#1: NODE1, WEB#2: NODE2}

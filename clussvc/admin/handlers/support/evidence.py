@@ -10,7 +10,7 @@ from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
 from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.compat.reasons import was_excluded
-from clussvc.diagnostics.history import absences, availability, operations, past
+from clussvc.diagnostics.history import absences, availability, incidents, operations, past
 from clussvc.diagnostics.history.causes import Suspect, standing_cause
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.outages import (
@@ -31,7 +31,7 @@ from clussvc.model.service_log.lines import LogLine, format_duration, format_tim
 from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:
-    from clussvc.api.results.history import AvailabilityReport
+    from clussvc.api.results.history import AvailabilityReport, IncidentReport
 
 PAGES_MAX: Final = 3
 TIMELINE_PAGES_MAX: Final = 10
@@ -269,6 +269,25 @@ class EvidenceCollector:
         """Return the downtimes since then."""
         entries = self.newest(Selection(names=availability.EVENTS), TIMELINE_PAGES_MAX)
         return timeline_rows(self._access.config(), entries + self._own_outage(), since_ms)
+
+    def incidents(self, since_ms: int, until_ms: int) -> IncidentReport:
+        """Return the incidents of all nodes in the part of the period that the history covers."""
+        only = Selection(names=incidents.EVENTS)
+        entries = self.newest(replace(only, until_ms=until_ms), TIMELINE_PAGES_MAX)
+        is_cut = len(entries) == TIMELINE_PAGES_MAX * POLL_EVENTS_MAX
+        oldest = entries if is_cut else self._access.history(after=0, limit=1)
+        first_ms = min(oldest[0].at_ms, until_ms) if oldest else since_ms
+        notes = []
+        if is_cut and first_ms > since_ms:
+            notes.append(f"Only the events since {format_time(first_ms)} were read. Choose an earlier end for more.")
+        # An incident is reported after its end.
+        entries += self._access.history(after=entries[-1].cursor if entries else 0, limit=POLL_EVENTS_MAX, only=only)
+        notes += self._gaps(max((entry.cursor for entry in entries if entry.at_ms < since_ms), default=0))
+        if not is_current(self._access.view()):
+            notes.append("This node is not a member with quorum, so it lacks the latest events of the others.")
+        since_ms = max(since_ms, first_ms)
+        rows = incidents.node_incidents(self._access.config(), entries + self._own_outage(), since_ms, until_ms)
+        return {"since_ms": since_ms, "until_ms": until_ms, "nodes": [*map(encoded, rows)], "notes": notes}
 
     def availability(self, groups: Sequence[Group], since_ms: int, until_ms: int) -> AvailabilityReport:
         """Return the availability of these groups in the part of the period that the history covers."""

@@ -88,7 +88,7 @@ def restore_anti_affinity(draft: Draft, groups: Iterable[Group]) -> None:
         other = next((each for each in rivals if _yields_to(draft, group, each)), None)
         if other is None or not is_movable(draft, group):
             continue
-        if (target := voluntary_target(draft, group, conflict_free_nodes(draft, group), Purpose.BALANCE)) is None:
+        if (target := voluntary_target(draft, group, conflict_free_nodes(draft, group), Purpose.SEPARATE)) is None:
             continue
         because = f"it has anti-affinity with {other.name}, and {draft.config.node_name(target)} is free"
         due = scheduled_failback(draft.config, group, target, because, draft.now_ms, draft.uptimes.get(target))

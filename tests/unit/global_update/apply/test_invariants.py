@@ -27,6 +27,7 @@ from clussvc.global_update.updates import (
     CancelFencing,
     CancelOperation,
     ClearFailures,
+    ClearInterruptions,
     ClearQuarantine,
     CloseWitness,
     ConfirmNodeDown,
@@ -74,6 +75,7 @@ from clussvc.global_update.updates import (
     RemovePossibleOwner,
     Rename,
     ReportInterfaces,
+    ReportInterruption,
     ReportLeaseNeed,
     ReportMissingTypes,
     ReportNodeFault,
@@ -133,6 +135,7 @@ from clussvc.model.config import PING_TARGETS, Config, Interface
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.operations import Lock, Operation, Progress
+from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
@@ -245,6 +248,12 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(StopNode, node=NODES),
     st.builds(ConfirmNodeDown, node=NODES),
     st.builds(ClearQuarantine, node=NODES),
+    st.builds(ClearInterruptions, node=NODES, expired_ms=st.integers(0, 2)),
+    st.builds(
+        ReportInterruption,
+        node=NODES,
+        interruption=st.builds(Interruption, ended_ms=st.integers(0, 2), duration_ms=st.just(1), because=st.just("x")),
+    ),
     st.builds(WithholdGroups, node=NODES, groups=st.lists(GROUPS, max_size=2).map(tuple)),
     st.builds(ClearFailures, group=GROUPS),
     st.builds(SetMaintenanceMode, key=st.sampled_from(["cluster", "node/1", "group/x"]), until_ms=st.integers(0, 2)),

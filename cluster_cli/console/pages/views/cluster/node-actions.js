@@ -47,7 +47,7 @@ function explainStart(name) {
   ]);
 }
 
-function operations({ name, state, runs, drained, maintenance }) {
+function operations({ name, state, runs, drained, maintenance, avoided }) {
   const drain = { intro: "The node is paused, and its groups move to other nodes. They return when you resume it." };
   const pause = { intro: "The node keeps its groups and accepts no others." };
   return [
@@ -55,6 +55,7 @@ function operations({ name, state, runs, drained, maintenance }) {
     runs && !drained && entry("Drain", "move", `Drain ${name}`, call(name, "drain"), drain),
     state === "Up" && entry("Pause", "pause", `Pause ${name}`, call(name, "pause"), pause),
     state === "Paused" && entry("Resume", "play", `Resume ${name}`, call(name, "resume")),
+    avoided && entry("Clear failures", "check", `Clear the failures of ${name}`, call(name, "clear-failures")),
     maintenance
       ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, command("maintenance off", { node: name }))
       : runs && { label: "Maintenance mode", icon: "wrench", run: () => beginMaintenance(name) },

@@ -13,6 +13,7 @@ import { editableCard } from "../groups/details.js";
 import { addressesOf, none, replicationOf, stateBadge } from "../groups/status.js";
 import { chartsCard } from "./charts.js";
 import { fenceDeviceName } from "./fencing.js";
+import { incidentsCard } from "./incidents.js";
 import { isLinkOf } from "./links.js";
 import { nodeActions, nodesOf } from "./node-actions.js";
 import { attributesCard } from "./node-attributes.js";
@@ -129,7 +130,8 @@ export function node(state, wanted) {
   const [groups, settings, charts] = [h("div"), h("div"), chartsCard(wanted)];
   let details = null;
   const shutdown = analysis(state, () => shutdownCard(details.status.name, state));
-  const rest = h("div", { hidden: true }, columns(shutdown.element, groups), charts.element, settings);
+  const incidents = incidentsCard(state, wanted);
+  const rest = h("div", { hidden: true }, columns(shutdown.element, groups), incidents.element, charts.element, settings);
 
   function draw() {
     const found = details && nodesOf(state.health).find((each) => each.name === details.status.name);
@@ -151,6 +153,7 @@ export function node(state, wanted) {
     }
     draw();
     shutdown.refresh();
+    incidents.refresh();
     await show(groups, () => loadGroups(details.status.name, state), patch);
   }
 

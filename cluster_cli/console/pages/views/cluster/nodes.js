@@ -7,9 +7,11 @@ import { none } from "../groups/status.js";
 import { addNodeButton } from "./add-node.js";
 import { chartsCard } from "./charts.js";
 import { fenceDeviceName } from "./fencing.js";
+import { incidentsCard } from "./incidents.js";
 import { nodeActions, nodesOf } from "./node-actions.js";
 import { addressList, problemsWhere, stateBadges } from "./parts.js";
 
+const QUORUM_CODES = ["no-quorum", "quorum-unstable"];
 const PROMINENT = ["Start", "Drain", "Resume", "Confirm down"];
 
 export function rolesOf(name, { node, coordinator, holds_quorum: isCurrent }) {
@@ -38,17 +40,19 @@ function nodeTable({ cluster, health }, statuses, devices) {
 
 export function nodes(state) {
   const [live, charts] = [h("div"), chartsCard()];
+  const incidents = incidentsCard(state);
   let [statuses, devices] = [[], null];
   const draw = () =>
     patch(
       live,
-      problemsWhere(state.health, (each) => ["node", "link"].includes(each.kind) || each.code === "no-quorum"),
+      problemsWhere(state.health, (each) => ["node", "link"].includes(each.kind) || QUORUM_CODES.includes(each.code)),
       cardWith({ flush: true }, nodeTable(state, statuses, devices)),
     );
   return {
-    content: [pageHeader("Nodes", { actions: addNodeButton(state) }), live, charts.element],
+    content: [pageHeader("Nodes", { actions: addNodeButton(state) }), live, incidents.element, charts.element],
     draw,
     async refresh() {
+      incidents.refresh();
       // If the node does not answer, the frame says so, and the last details stay.
       const asked = Promise.all([query("Node", "status"), query("Fence", "status")]);
       [statuses, devices] = await asked.catch(() => [statuses, devices]);

@@ -42,13 +42,14 @@ export function reasons(lines) {
 }
 
 // An unreachable node counts as up until it is fenced, but must not look as if it worked.
-export function stateBadges({ state, stopping, maintenance, health, unreachable, excluded }) {
+export function stateBadges({ state, stopping, maintenance, health, unreachable, excluded, avoided }) {
   if (excluded) return h("span.badges", badge("Excluded", "bad"));
   if (unreachable) return h("span.badges", badge("Unreachable"));
   return h(
     "span.badges",
     badge(state),
     stopping && badge("Stopping"),
+    avoided && badge("Avoided", "info"),
     maintenance && badge("Maintenance mode", "info"),
     state === "Up" && health === "degraded" && !maintenance && badge("degraded"),
   );

@@ -13,6 +13,7 @@ const ACTIONS = {
   "resource reload": ["Reload", "operator"],
   "resource restart": ["Restart", "operator"],
   "node resume": ["Resume", "operator"],
+  "node clear-failures": ["Clear failures", "operator"],
   "node clear-quarantine": ["End quarantine", "administrator"],
   "maintenance off": ["End maintenance mode", "operator"],
   rebalance: ["Rebalance", "operator"],

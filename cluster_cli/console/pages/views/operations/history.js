@@ -8,7 +8,6 @@ import { Period } from "./period.js";
 import { Panel, onFilterInput } from "./shared.js";
 
 const DOWNTIME_GAP_MS = 2_000; // Availability is computed from the whole history.
-const ZOOM_MARGIN_MS = 2_000;
 
 export function history(state, argument) {
   const period = new Period(() => state.health.at_ms);
@@ -26,8 +25,7 @@ export function history(state, argument) {
   }
 
   function zoom(sinceMs, untilMs) {
-    const marginMs = Math.max(Math.round((untilMs - sinceMs) / 10), ZOOM_MARGIN_MS);
-    period.setRange(sinceMs - marginMs, untilMs + marginMs);
+    period.zoom(sinceMs, untilMs);
     clear();
     load().then(showOutages);
   }

@@ -2,6 +2,7 @@
 
 import { choice, field, h } from "../../widgets/index.js";
 
+const ZOOM_MARGIN_MS = 2_000;
 const RANGE = "range";
 const RECENT = [
   [10, "Last 10 minutes"],
@@ -44,6 +45,12 @@ export class Period {
   // The options of `cluster events list` that select this period.
   get options() {
     return this.isRange ? { since: this.from.value, until: this.to.value } : { since: `${this.select.value}m` };
+  }
+
+  // Selects this range, with a margin on both sides.
+  zoom(sinceMs, untilMs) {
+    const marginMs = Math.max(Math.round((untilMs - sinceMs) / 10), ZOOM_MARGIN_MS);
+    this.setRange(sinceMs - marginMs, untilMs + marginMs);
   }
 
   setRange(sinceMs, untilMs) {

@@ -35,7 +35,7 @@ export function explainOutage({ kind, name }, gap, nowMs) {
   ]);
 }
 
-class Axis {
+export class Axis {
   constructor(sinceMs, untilMs) {
     Object.assign(this, { sinceMs, untilMs, spanMs: Math.max(untilMs - sinceMs, 1) });
     this.stepMs = STEPS_MS.find((each) => this.spanMs / each <= TICKS_MAX) ?? STEPS_MS.at(-1);
@@ -61,6 +61,15 @@ class Axis {
       return new Date(ms).toLocaleDateString("en", { month: "short", day: "numeric", timeZone: "UTC" });
     return timeText(ms).slice(11, this.stepMs < MINUTE ? 19 : 16);
   }
+}
+
+export function axisRow(axis, totalTitle) {
+  return h(
+    "div.timeline-row.timeline-axis",
+    h("div.timeline-name", "UTC"),
+    h("div.timeline-ticks", axis.ticks.map((ms) => axis.place(h("span", axis.label(ms)), ms))),
+    h("div.timeline-total", totalTitle),
+  );
 }
 
 // Splits a lane's outages into runs of those that are too short and too close together to be drawn separately.
@@ -113,15 +122,7 @@ export function timeline(lanes, sinceMs, untilMs, options) {
   const key = (classes, text) => h("span", h(`i.${classes}`), text);
   return h(
     "div.timeline",
-    h(
-      "div.timeline-row.timeline-axis",
-      h("div.timeline-name", "UTC"),
-      h(
-        "div.timeline-ticks",
-        axis.ticks.map((ms) => axis.place(h("span", axis.label(ms)), ms)),
-      ),
-      h("div.timeline-total", "Downtime"),
-    ),
+    axisRow(axis, "Downtime"),
     Object.entries(SECTIONS).map(section),
     h(
       "div.timeline-legend.muted",

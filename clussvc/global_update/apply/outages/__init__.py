@@ -1,0 +1,1 @@
+"""Handlers for what nodes report about their own outages."""
