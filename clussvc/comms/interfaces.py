@@ -41,6 +41,10 @@ MISSING_INTERVAL_S: Final = 0.5
 """Polling interval while an address is missing. Additions are not subscribed to, because the kernel reports every
 lifetime refresh of any address as an addition.
 """
+TOGETHER_S: Final = 0.05
+"""Links that fail within this time are reported together. Groups wait for an isolated node, but leave one that has
+lost only their network.
+"""
 REMOVAL_GRACE_S: Final = 2.0
 """How long an address may be missing from a working link before that is reported. Network managers remove and add all
 addresses when they set up an interface again. Leases do not wait for this."""
@@ -129,7 +133,7 @@ class InterfaceWatcher:
                     links_due_s = 0.0
                 now_s = time.monotonic()
                 if now_s >= links_due_s:
-                    self._poll_links()
+                    self._poll_links_together()
                     links_due_s = now_s + (MISSING_INTERVAL_S if self.missing or self._restarts else LINKS_INTERVAL_S)
                 for fd in self._pinger.filenos():
                     with contextlib.suppress(KeyError):
@@ -146,6 +150,15 @@ class InterfaceWatcher:
         if self._targets or self.missing or not found or min(found) < 0:
             return POLL_INTERVAL_S
         return min(max(POLL_INTERVAL_S, (self._lost_ms - max(found) + 1) / 1000), QUIET_INTERVAL_S)
+
+    def _poll_links_together(self) -> None:
+        """Poll the links, and once more if only some have just failed."""
+        working = [position for position, link in self._links.items() if not link.problem]
+        self._poll_links()
+        failed = [position for position in working if self._links[position].problem]
+        if 0 < len(failed) < len(working):
+            time.sleep(TOGETHER_S)
+            self._poll_links()
 
     def _poll_links(self) -> None:
         try:

@@ -404,7 +404,11 @@ class StreamTransport:
 
     def _avoid(self, where: dict[int, frozenset[tuple[str, int]]]) -> None:
         for peer in self._peers.values():
+            was_avoided = peer.using in peer.avoided
             peer.avoided = where.get(peer.node_id, frozenset())
+            if was_avoided and peer.using not in peer.avoided and peer.connection is None:
+                # The attempt began before this network returned, and the kernel would repeat it only after a second.
+                peer.hurry()
             elsewhere = [address for address in peer.addresses if address not in peer.avoided]
             if peer.using not in peer.avoided or not elsewhere:
                 continue

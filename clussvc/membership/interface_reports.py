@@ -43,6 +43,8 @@ class InterfaceReporter:
         self._changed_ms: dict[tuple[NodeId, int], int] = {}
         """When each peer last became reachable or unreachable at each address position."""
         self._link_changed_ms: dict[int, int] = {}
+        self._returning_until_ms = 0
+        """Until when links may still be returning one by one, after all were down."""
         self._watched = False
         """False until the first observation. Nothing is reported before then."""
         self._since_ms: int | None = None
@@ -54,6 +56,8 @@ class InterfaceReporter:
 
     def update(self, links: dict[int, LinkStatus], reachable: Collection[tuple[NodeId, int]], now_ms: int = 0) -> None:
         """Record the link states and whose heartbeats recently arrived at which address."""
+        if len(self._links) > 1 and self.total_fault(self._links):
+            self._returning_until_ms = now_ms + SETTLE_MS
         self._changed_ms |= dict.fromkeys({*reachable} ^ {*self._reachable}, now_ms)
         self._link_changed_ms |= {at: now_ms for at, link in links.items() if link != self._links.get(at)}
         self._links, self._reachable, self._watched = links, reachable, True
@@ -88,6 +92,7 @@ class InterfaceReporter:
             self._since_ms = None
             return None
         urgent = has_new_fault(reported, view) and not (isolated and len(config.nodes) > 1)
+        urgent = urgent and now_ms >= self._returning_until_ms
         return view if urgent or now_ms - self._since_ms >= settle_ms else None
 
     def delays_ms(self, config: Config, view: tuple[Interface, ...], now_ms: int) -> tuple[int, int]:

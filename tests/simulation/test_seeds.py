@@ -142,7 +142,7 @@ def test_random_scenario_with_reverted_machines_passes(seed: int) -> None:
 
 def test_random_scenario_with_the_profile_auto_passes_and_changes_the_lease() -> None:
     """The one-minute outage is left to other seeds, because it would take most of the time."""
-    scenario = draw_scenario(AUTO_FROM + 3, log="ordered")
+    scenario = draw_scenario(AUTO_FROM + 1, log="ordered")
     steps = tuple(step for step in scenario.steps if step.kind not in OUTAGE_KINDS)
 
     result = run_scenario(replace(scenario, steps=steps))

@@ -75,7 +75,9 @@ class Link:
     @property
     def works(self) -> bool:
         """True if the link is administratively up and has a carrier, as far as the system can tell."""
-        return self.flags & (IFF_UP | IFF_RUNNING) == IFF_UP | IFF_RUNNING
+        # After another link's change, the kernel takes up to a second to clear IFF_RUNNING.
+        needed = IFF_UP | IFF_RUNNING | IFF_LOWER_UP
+        return self.flags & needed == needed
 
     @property
     def may_be_restarting(self) -> bool:

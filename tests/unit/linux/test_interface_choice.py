@@ -7,7 +7,7 @@ import ipaddress
 import pytest
 
 from clussvc.linux.net.interface_choice import choose_interface
-from clussvc.linux.net.rtnetlink import IFF_RUNNING, IFF_UP, Address, Link
+from clussvc.linux.net.rtnetlink import IFF_LOWER_UP, IFF_RUNNING, IFF_UP, Address, Link
 
 VIP = ipaddress.IPv4Address("10.77.5.200")
 
@@ -19,7 +19,7 @@ def machine(*cards: str) -> tuple[list[Link], list[Address]]:
     links, addresses = [], []
     for index, card in enumerate(cards, start=1):
         network, *out = card.split()
-        flags = IFF_UP if out else IFF_UP | IFF_RUNNING
+        flags = IFF_UP if out else IFF_UP | IFF_RUNNING | IFF_LOWER_UP
         links.append(Link(index=index, name=f"eth{index}", flags=flags, hardware=bytes((2, 0, 0, 0, 0, index))))
         own = ipaddress.IPv4Interface(network)
         addresses.append(Address(index=index, address=own.ip, prefix=own.network.prefixlen))

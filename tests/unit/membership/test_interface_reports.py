@@ -107,3 +107,12 @@ def test_client_networks() -> None:
     assert bench.watch.working_client_networks(lost, member=True) == 0
     # For a non-member, the reports in the log are out of date.
     assert bench.watch.working_client_networks(lost, member=False) == 1
+
+
+def test_a_link_that_returns_later_than_the_others_is_reported_only_if_that_lasts() -> None:
+    bench = ReporterHarness()
+    bench.watch.update({0: DOWN, 1: DOWN}, frozenset())
+    bench.watch.update({0: DOWN, 1: LinkStatus()}, EVERYBODY)
+
+    assert bench.poll() is None
+    assert bench.poll(SETTLE_MS) is not None

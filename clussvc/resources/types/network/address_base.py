@@ -5,7 +5,7 @@ used.
 
 Online checks the network for a duplicate, adds the address, and announces it (gratuitous ARP or neighbour
 advertisement) so that neighbours and switches send to this node at once. An undo record is written first, so that a
-later monitor can remove the address. The kernel reports a lost carrier, which fails the resource immediately,
+later monitor can remove the address. The kernel reports a lost carrier, which fails the resource within 50 ms,
 unless the node is thereby cut off from all others and is about to suspend the group. An interface that is restarted
 (ifdown and ifup) gets a few seconds to return.
 
@@ -70,6 +70,10 @@ from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, Prob
 DUPLICATE_PAUSE_S: Final = 0.1
 ISOLATED_S: Final = 15.0
 """How long a lost link is tolerated on a node that it isolates. The lease usually ends long before."""
+LINKS_FAIL_S: Final = 0.05
+LINKS_RETURN_S: Final = 1.0
+"""How far apart the links of a node may fail, and return, when it is cut off from all its networks."""
+LINK_POLL_S: Final = 0.01
 RESTART_POLL_S: Final = 0.1
 RESTORES_MAX: Final = 20
 RESTORES_PERIOD_S: Final = 60.0
@@ -311,6 +315,7 @@ class AddressType(ResourceType):
 
     def resume(self) -> None:
         """Add the address again, and announce it."""
+        self._await_link()
         with self._lock:
             withdrawn = self._withdrawn
             if withdrawn is None or not self.resource.may_serve:
@@ -332,6 +337,14 @@ class AddressType(ResourceType):
             if self._probe_port is not None and not self._stopping.is_set():
                 self._probe_port.resume()
         self.network_healed()
+
+    def _await_link(self) -> None:
+        """Give the link a moment to return, since the node may have rejoined through another one."""
+        deadline_s = time.monotonic() + LINKS_RETURN_S
+        while self._link is not None and self.resource.may_serve and time.monotonic() < deadline_s:
+            if _link_works(self._link.index, rtnetlink.links()):
+                return
+            time.sleep(LINK_POLL_S)
 
     def set_group_serves(self, serves: bool) -> None:
         """Open or close the probe port."""
@@ -503,7 +516,8 @@ class AddressType(ResourceType):
         if not link.works:
             restarts = link.may_be_restarting or not present or self._restart_until_s is not None
             awaited = restarts and self._awaits_restart()
-            waits = self._outlasts_link_loss(links) or awaited
+            patience_s = LINKS_FAIL_S if self._link_lost_s is None else LINKS_RETURN_S
+            waits = self._outlasts_link_loss(links) or awaited or self._other_links_follow(link.index, patience_s)
             return None if waits else f"the network interface {link.name} is down or has lost its carrier"
         if self._link_lost_s is not None:
             self._link_lost_s = None
@@ -521,6 +535,18 @@ class AddressType(ResourceType):
         now_s, limit_s = time.monotonic(), min(rtnetlink.RESTART_S, self.resource.pending_timeout_ms / 2000)
         until_s = self._restart_until_s = self._restart_until_s or now_s + limit_s
         return now_s < until_s
+
+    def _other_links_follow(self, index: int, limit_s: float) -> bool:
+        """Wait briefly until this link works like the others, or they fail like it. Return whether that happened."""
+        deadline_s = time.monotonic() + limit_s
+        while self.resource.peer_addresses and time.monotonic() < deadline_s:
+            if self._stopping.wait(LINK_POLL_S):
+                return True
+            with contextlib.suppress(OSError):
+                links = rtnetlink.links()
+                if _link_works(index, links) or self._outlasts_link_loss(links):
+                    return True
+        return False
 
     def _outlasts_link_loss(self, links: list[Link]) -> bool:
         """Return whether to wait for the link, because the node cannot reach any other node either.
@@ -544,7 +570,7 @@ class AddressType(ResourceType):
                 if len(self._restored_s) == RESTORES_MAX and time.monotonic() - self._restored_s[0] < RESTORES_PERIOD_S:
                     return f"{removed} more than {RESTORES_MAX} times in {RESTORES_PERIOD_S:.0f} s"
                 self._await_subnet(address, link)
-                if not any(each.index == link.index and each.works for each in rtnetlink.links()):
+                if not _link_works(link.index, rtnetlink.links()):
                     return None  # The kernel's event about the link follows.
                 if self.checks_duplicates and (holder := self.find_duplicate(link, own)):
                     return _conflict_message(address, holder, link)
@@ -601,6 +627,10 @@ class AddressType(ResourceType):
         if changes is not None:
             self.resource.unwatch_fd(changes.fileno())
             changes.close()
+
+
+def _link_works(index: int, links: Iterable[Link]) -> bool:
+    return any(link.index == index and link.works for link in links)
 
 
 def _undo_record(address: Address, link: Link) -> dict[str, Any]:
