@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import dataclasses
+import fnmatch
 import math
 import os
 import signal
@@ -25,7 +26,7 @@ interruption or a failed part. The exit code is 1 if a part failed or ran out of
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__.replace("`", ""), epilog=EPILOG)
-    parser.add_argument("parts", nargs="*", metavar="PART", help="measure only these parts, even if they are saved")
+    parser.add_argument("parts", nargs="*", metavar="PART", help="only these parts, even if saved; * is a wildcard")
     parser.add_argument("--minutes", type=float, default=math.inf, help="leave out what does not fit into this time")
     parser.add_argument("--allow-dirty", action="store_true", help="measure a tree with uncommitted changes")
     mode = parser.add_mutually_exclusive_group()
@@ -45,13 +46,13 @@ def remaining(plan: Sequence[Stage], directory: Path, names: Sequence[str]) -> l
 
 
 def _print_plan(stages: Sequence[Stage]) -> None:
-    print(f"{'Start':>6}  {'Part':<24}{'Rounds':>6}{'Expected':>10}{'Limit':>8}")
+    print(f"{'Start':>6}  {'Part':<30}{'Rounds':>6}{'Expected':>10}{'Limit':>8}")
     start_s = 0
     for stage in stages:
         for part in stage:
             start = f"{start_s // 60}:{start_s % 60:02}" if part is stage[0] else "with"
             note = f"  needs {', '.join(missing)}" if (missing := missing_programs(part)) else ""
-            print(f"{start:>6}  {part.name:<24}{part.rounds:>6}{part.expected_s:>8.0f} s{part.limit_s:>6.0f} s{note}")
+            print(f"{start:>6}  {part.name:<30}{part.rounds:>6}{part.expected_s:>8.0f} s{part.limit_s:>6.0f} s{note}")
         start_s += round(expected_s([part for part in stage if not missing_programs(part)]))
     print(f"About {math.ceil(start_s / 60)} minutes in all. The load average is {os.getloadavg()[0]:.1f}.", flush=True)
 
@@ -86,11 +87,15 @@ def main(words: Sequence[str], root: Path = ROOT, plan: Sequence[Stage] = PLAN) 
     if arguments.render:
         _write_pages(root, arguments.render)
         return 0
-    if unknown := set(arguments.parts) - {part.name for stage in plan for part in stage}:
-        parser.error(f"there is no part {', '.join(sorted(unknown))}; --plan lists them")
+    names = []
+    for pattern in arguments.parts:
+        matches = fnmatch.filter([part.name for stage in plan for part in stage], pattern)
+        if not matches:
+            parser.error(f"there is no part {pattern}; --plan lists them")
+        names += matches
     revision = results.revision_of(root)
     directory = root / RESULTS / f"{revision}{'-quick' if arguments.quick else ''}"
-    stages = remaining(plan, directory, arguments.parts)
+    stages = remaining(plan, directory, names)
     if arguments.quick:
         stages = [[dataclasses.replace(part, rounds=1) for part in stage] for stage in stages]
     if revision.changes and not (arguments.allow_dirty or arguments.plan):
@@ -101,7 +106,8 @@ def main(words: Sequence[str], root: Path = ROOT, plan: Sequence[Stage] = PLAN) 
     deadline_s = time.monotonic() + 60 * arguments.minutes
     failed = _measure(Run(root=root, revision=revision, directory=directory, deadline_s=deadline_s), stages)
     if arguments.quick:
-        print(*(tables.render(name, results.load(directory)) for name in tables.RENDERERS), sep="\n\n")
+        rendered = [tables.render(name, results.load(directory)) for name in tables.RENDERERS]
+        print(*filter(None, rendered), sep="\n\n")
     else:
         _write_pages(root, directory)
     if failed:

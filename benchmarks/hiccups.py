@@ -12,8 +12,6 @@ between ``--shortest`` and ``--longest``, with one from each of ``--trials`` equ
 | network | the switch forwards nothing; all links stay up |
 | machines | all machines pause, and resume within 50 ms of each other |
 | links | all links of the nodes go down, as when the switch restarts |
-| owner | the owner alone pauses; clussvc has a longer ``FailoverDelay`` |
-| link | the owner's link goes down; clussvc has a longer ``FailoverDelay`` |
 | bursts | the network stalls repeatedly, with gaps so short that stalls hit suspensions and resumes |
 | decay | the switch drops a share of all packets, which rises from none to all |
 | one-way | the switch drops all packets to the owner, or all packets from it |
@@ -51,8 +49,6 @@ from cluster_cli.lab.lab import Node
 RESULTS: Final = Path(__file__).with_name("results")
 STEADY_S: Final = 1.5
 """How long new connections must be answered without a failure before the service counts as back."""
-DELAY_MARGIN_S: Final = 5.0
-"""By how much ``FailoverDelay`` exceeds the longest fault."""
 DECAY_STEPS: Final = 10
 FLOOD: Final = """
 import socket, sys, time
@@ -84,12 +80,6 @@ class Fault:
 
     def links(self) -> None:
         self._hold(hiccups.links_down(self.subject.lab, self.subject.lab.nodes))
-
-    def pause_owner(self) -> None:
-        self._hold(hiccups.paused(self.subject.lab, [self.owner]))
-
-    def link(self) -> None:
-        self._hold(hiccups.links_down(self.subject.lab, [self.owner]))
 
     def bursts(self) -> None:
         end_s = time.monotonic() + self.length_s
@@ -152,8 +142,6 @@ FAULTS: Final[dict[str, Callable[[Fault], None]]] = {
     "network": Fault.network,
     "machines": Fault.machines,
     "links": Fault.links,
-    "owner": Fault.pause_owner,
-    "link": Fault.link,
     "bursts": Fault.bursts,
     "decay": Fault.decay,
     "one-way": Fault.one_way,
@@ -161,7 +149,6 @@ FAULTS: Final[dict[str, Callable[[Fault], None]]] = {
     "move": Fault.move,
     "start": Fault.start,
 }
-WITH_DELAY: Final = frozenset({"owner", "link"})
 ONLY_CLUSSVC: Final = frozenset({"move", "start"})
 
 
@@ -214,10 +201,7 @@ def measure(name: str, arguments: argparse.Namespace) -> Iterator[dict[str, Any]
     with SUBJECTS[name][1](arguments.profile) as subject:
         try:
             for fault in arguments.faults:
-                if subject.cluster is not None:
-                    delay_s = int(arguments.longest + DELAY_MARGIN_S) if fault in WITH_DELAY else 0
-                    subject.cluster.command("group", subject.group, "/prop", f"FailoverDelay={delay_s}")
-                elif fault in ONLY_CLUSSVC:
+                if subject.cluster is None and fault in ONLY_CLUSSVC:
                     continue
                 for length_s in lengths(arguments.trials, arguments.shortest, arguments.longest, rng):
                     yield {"subject": name, **trial(subject, fault, length_s, rng)}
@@ -248,7 +232,7 @@ def table(trials: list[dict[str, Any]]) -> str:
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="hiccups", description="Measure what short stalls cost a service.")
     parser.add_argument("--subjects", type=lambda text: text.split(","), default=["clussvc", "pacemaker", "patroni"])
-    parser.add_argument("--faults", type=lambda text: text.split(","), default=["network", "machines", "owner", "link"])
+    parser.add_argument("--faults", type=lambda text: text.split(","), default=["network", "machines"])
     parser.add_argument("--trials", type=int, default=10, help="for each subject and fault")
     parser.add_argument("--shortest", type=float, default=0.3, help="seconds")
     parser.add_argument("--longest", type=float, default=30.0, help="seconds")

@@ -41,11 +41,12 @@ from benchmarks.peers.patroni import TUNED, ArchivingPatroni, Patroni
 from benchmarks.postgresql import RESULTS, table
 from benchmarks.support.lease import await_quiet_lease, lease_ms
 from benchmarks.support.machine import machine
+from benchmarks.support.prediction import predicted_outage
 from benchmarks.support.wal_archive import Archive, temporary_archive
-from clussvc.model.settings import AUTO
+from clussvc.model.settings import AUTO, AUTO_START_MS
 from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad, as_postgres
-from tests.lab.replicated_database import FAULTS, MOUNT_POINT, Database
+from tests.lab.replicated_database import FAULTS, GROUP, MOUNT_POINT, Database
 from tests.releases.released import released
 
 PEERS = {"patroni": {}, "patroni-tuned": TUNED}
@@ -93,12 +94,13 @@ def outages(
         try:
             for fault in faults * rounds:
                 if contender.partition("@")[0] == AUTO:
-                    await_quiet_lease(database.cluster)
+                    await_quiet_lease(database.cluster, shortest_ms=AUTO_START_MS)
                 found = {"contender": f"{contender}: {fault}", "fault": fault}
                 if contender in PEERS:
                     phase_s = PEERS[contender].get("loop_wait", PATRONI_LOOP_S) if fault == "crash" else 1
                 else:
                     phase_s, found["lease_ms"] = 1, lease_ms(database.cluster)
+                    found["predicted"] = predicted_outage(database.primary, GROUP)
                 found |= asdict(database.run_fault(fault, after_s=rng.uniform(0, phase_s)))
                 print(found, flush=True)
                 yield found

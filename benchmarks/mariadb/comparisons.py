@@ -22,12 +22,22 @@ from benchmarks.mariadb.checks import Row
 from benchmarks.mariadb.databases import Managed, MariaDB, new_lab
 from benchmarks.mariadb.pacemaker import PacemakerMariaDB
 from benchmarks.support.lease import await_quiet_lease, lease_ms
-from clussvc.model.settings import AUTO
+from benchmarks.support.prediction import predicted_outage
+from clussvc.model.settings import AUTO, AUTO_START_MS
 from cluster_cli.lab.lab import Lab
-from tests.lab.replicated_database import Database
+from tests.lab.replicated_database import GROUP, Database
+from tests.releases.released import RELEASES, released
+
+
+def _previous_release(lab: Lab) -> Managed:
+    for node in lab.nodes:
+        node.release = released(RELEASES[-1].commit)
+    return Managed(lab)
+
 
 CRASH_CONTENDERS: Final[dict[str, Callable[[Lab], MariaDB]]] = {
     "clussvc": Managed,
+    f"clussvc@{RELEASES[-1].commit}": _previous_release,
     "clussvc-lan": partial(Managed, profile="lan"),
     "pacemaker": PacemakerMariaDB,
     "pacemaker-tuned": partial(PacemakerMariaDB, tuned=True),
@@ -63,9 +73,10 @@ def outages(contender: str, faults: Sequence[str], rounds: int, rng: random.Rand
         offset = rng.random()
         for index, fault in itertools.product(range(rounds), faults):
             row: Row = {"fault": fault}
-            if contender == "clussvc":
-                await_quiet_lease(database.cluster)
+            if contender.partition("@")[0] == "clussvc":
+                await_quiet_lease(database.cluster, shortest_ms=AUTO_START_MS)
                 row["lease_ms"] = lease_ms(database.cluster)
+                row["predicted"] = predicted_outage(database.primary, GROUP)
             yield row | _measure(contender, database, fault, database.phase_s * (index + offset) / rounds)
 
 

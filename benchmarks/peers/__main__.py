@@ -37,7 +37,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.peers.clussvc import Clussvc, NewCluster, PausedCluster
+from benchmarks.peers.clussvc import Clussvc, NewCluster
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
@@ -57,7 +57,6 @@ FAULTS: Final = ("crash", "leader", "cut", "mute", "server", "daemon", "move")
 CONTENDERS: Final[dict[str, tuple[str, Callable[[Lab], Contender]]]] = {
     "clussvc-auto": ("", lambda lab: Clussvc(lab, "auto")),
     "clussvc-new": ("", NewCluster),
-    "clussvc-paused": ("", PausedCluster),
     "clussvc-lan": ("", lambda lab: Clussvc(lab, "lan")),
     "clussvc-fast": ("", lambda lab: Clussvc(lab, "fast")),
     "clussvc-fast-address": ("", lambda lab: Clussvc(lab, "fast", alone=True)),

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 import subprocess
-import time
 
-from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_command, server_of
+from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_command, server_of, slow_server_command
 from benchmarks.support.lease import await_quiet_lease, lease_ms
 from clussvc import __version__
-from clussvc.model.settings import AUTO, AUTO_START_MS
+from clussvc.model.settings import AUTO
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
-from cluster_cli.lab.hiccups import paused
-from cluster_cli.lab.lab import VIP, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import VIP, Lab, Node, environment
 from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget
 from tests.lab.witness_daemon import WitnessDaemon
 
 GROUP = "WEB"
-PAUSE_S = 3
 
 
 class Clussvc:
@@ -25,14 +23,22 @@ class Clussvc:
 
     With ``disk``, the quorum is an iSCSI disk with reservations on an additional machine. With ``witness``, that
     machine runs the witness daemon instead. With ``alone``, the group contains only the address, and the server always
-    runs on every machine, as it does with keepalived.
+    runs on every machine, as it does with keepalived. With ``start_s``, the server is a Generic Application that needs
+    that long to start.
     """
 
     phase_s = 1.0
     hold_s = 3.0
 
     def __init__(
-        self, lab: Lab, profile: str, *, alone: bool = False, disk: bool = False, witness: bool = False
+        self,
+        lab: Lab,
+        profile: str,
+        *,
+        alone: bool = False,
+        disk: bool = False,
+        witness: bool = False,
+        start_s: int = 0,
     ) -> None:
         self.name = f"clussvc {profile}{', address alone' if alone else ''}"
         self.name += f", {len(lab.nodes)} nodes with a quorum disk" if disk else ""
@@ -45,6 +51,7 @@ class Clussvc:
         self._lab = lab
         self._profile = profile
         self._alone = alone
+        self._start_s = start_s
         self._cluster = Cluster(lab)
         self._servers: list[subprocess.Popen[bytes]] = []
 
@@ -63,10 +70,16 @@ class Clussvc:
             for node in self._lab.nodes:
                 self._serve(node)
         else:
-            private = (f"ScriptFilepath={WEB_SERVER}", "Port=80:dword")
-            cluster.command("res", "WEB", "/create", f"/group:{GROUP}", "/type:Generic Script", "/priv", *private)
+            cluster.command("res", "WEB", "/create", f"/group:{GROUP}", *self._server_options())
             cluster.command("res", "WEB", "/adddep:IP")
         cluster.command("group", GROUP, "/online:NODE1", "/wait:60")
+
+    def _server_options(self) -> tuple[str, ...]:
+        if not self._start_s:
+            return "/type:Generic Script", "/priv", f"ScriptFilepath={WEB_SERVER}", "Port=80:dword"
+        command = shlex.join(slow_server_command(self._start_s))
+        checks = (f"{check}=http://127.0.0.1/whoami" for check in ("ReadinessCheck", "LivenessCheck"))
+        return "/type:Generic Application", "/priv", f"CommandLine={command}", *checks
 
     def _serve(self, node: Node) -> None:
         self._servers.append(
@@ -159,15 +172,3 @@ class NewCluster(Clussvc):
 
     def await_lease(self) -> None:
         """Leave the default quiet period, and with it the lease."""
-
-
-class PausedCluster(NewCluster):
-    """The profile ``auto`` after a pause of all machines has lengthened the lease."""
-
-    def begin(self) -> None:
-        """Form the cluster, bring the group online, and pause all machines."""
-        super().begin()
-        self.name += f", paused for {PAUSE_S} s"
-        with paused(self._lab, self._lab.nodes):
-            time.sleep(PAUSE_S)
-        eventually(lambda: self.lease_ms() > AUTO_START_MS, "the pause has lengthened the lease")

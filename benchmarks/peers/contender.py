@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from pathlib import Path
 from typing import Final, Protocol
@@ -51,6 +52,11 @@ class Contender(Protocol):
 def server_command(name: str) -> tuple[str, ...]:
     """Return the command line of the web server, which is the same for every contender."""
     return (sys.executable, "-I", "-S", str(WEB_SERVER), "", "80", "", name)
+
+
+def slow_server_command(start_s: int) -> tuple[str, ...]:
+    """Return the command line of a web server that listens only after this time."""
+    return ("/bin/sh", "-c", f"sleep {start_s}; exec {shlex.join(server_command('WEB'))}")
 
 
 def server_of(node: Node) -> int | None:

@@ -22,6 +22,8 @@ CONFIGURATION = """global_defs {{
     vrrp_version 3
     script_user root
     vrrp_garp_master_refresh 0
+    # Without this, a master that was silent sends no gratuitous ARP when it takes the address back.
+    vrrp_higher_prio_send_advert true
 }}
 vrrp_script answers {{
     script "{check}"

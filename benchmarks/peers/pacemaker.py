@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import subprocess
 import time
 import xml.etree.ElementTree as ElementTree
@@ -76,7 +77,7 @@ meta-data) cat <<X
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
 <resource-agent name="web" version="1.0"><version>1.1</version>
 <longdesc lang="en">web server</longdesc><shortdesc lang="en">web server</shortdesc><parameters/>
-<actions><action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
+<actions><action name="start" timeout="60s"/><action name="stop" timeout="20s"/>
 <action name="monitor" timeout="20s" interval="10s"/><action name="meta-data" timeout="5s"/></actions></resource-agent>
 X
 ;;
@@ -85,7 +86,7 @@ start)
     up && exit 0
     setsid {server} </dev/null >/dev/null 2>&1 &
     echo $! > /run/web.pid
-    for _ in $(seq 2000); do up && exit 0; sleep 0.01; done; exit 1;;
+    for _ in $(seq 6000); do up && exit 0; sleep 0.01; done; exit 1;;
 stop)
     [ -f /run/web.pid ] && kill -9 "$(cat /run/web.pid)" 2>/dev/null
     for _ in $(seq 2000); do up || {{ rm -f /run/web.pid; exit 0; }}; sleep 0.01; done; exit 1;;
@@ -100,7 +101,8 @@ RESOURCES = """<resources><group id="g">
 </instance_attributes>
 <operations><op id="vip-mon" name="monitor" interval="{monitor}" timeout="20s"/></operations></primitive>
 <primitive id="web" class="ocf" provider="lab" type="web">
-<operations><op id="web-mon" name="monitor" interval="{monitor}" timeout="20s"/></operations></primitive>
+<operations><op id="web-start" name="start" interval="0" timeout="60s"/>
+<op id="web-mon" name="monitor" interval="{monitor}" timeout="20s"/></operations></primitive>
 </group></resources>"""
 
 
@@ -135,7 +137,7 @@ class Pacemaker:
         agents = self._lab.directory / "agents" / "lab"
         agents.mkdir(parents=True)
         agent = agents / "web"
-        agent.write_text(AGENT.format(server=" ".join(f"'{word}'" for word in self.server)))
+        agent.write_text(AGENT.format(server=shlex.join(self.server)))
         agent.chmod(0o755)
         if self._qdevice:
             self._start_qnetd()

@@ -17,6 +17,7 @@ from benchmarks import bulk, hiccups, idle, nlb, postgresql_replicas
 from benchmarks.applications import __main__ as applications
 from benchmarks.faults import __main__ as fault_matrix
 from benchmarks.mariadb import comparisons
+from benchmarks.pauses import trials
 from benchmarks.peers import __main__ as peers
 from benchmarks.peers import planning
 from benchmarks.peers.clussvc import Clussvc
@@ -26,7 +27,7 @@ from cluster_cli.lab.lab import Lab
 
 SEED: Final = 1
 LOGS: Final = hiccups.RESULTS / "logs"
-"""For the service logs of the fault matrix and of failed MariaDB rounds."""
+"""For the service logs of the fault matrix, of pauses and of failed MariaDB rounds."""
 STALLS_S: Final = (0.3, 15.0)
 RESOURCES, GROUPS = 500, 150
 IDLE_SAMPLE_S: Final = 4
@@ -44,6 +45,11 @@ def mariadb(rounds: int, contender: str, faults: list[str]) -> Iterator[Row]:
     yield from comparisons.outages(contender, faults, rounds, random.Random(SEED), LOGS)
 
 
+def pauses(rounds: int, contender: str, sequence: str, start_s: int) -> Iterator[Row]:
+    logs = LOGS / f"{contender}-{sequence}-{start_s}"
+    yield from trials.measure(contender, sequence, start_s, rounds, random.Random(SEED), logs)
+
+
 def partial_faults(rounds: int, contender: str, faults: Sequence[str], coordinates: bool = False) -> Iterator[Row]:
     """Each round has the next of the faults."""
     LOGS.mkdir(parents=True, exist_ok=True)
@@ -56,7 +62,6 @@ def deployments(rounds: int, scenarios: list[str]) -> Iterator[Row]:
 
 
 def stalls(rounds: int, subject: str) -> Iterator[Row]:
-    """clussvc has a fixed profile, because under ``auto`` the first stall would lengthen the lease for the others."""
     shortest_s, longest_s = STALLS_S
     options = Namespace(faults=["network", "machines"], shortest=shortest_s, longest=longest_s, trials=rounds)
     yield from hiccups.measure(subject, Namespace(**vars(options), profile="lan", seed=SEED, logs=None))

@@ -1,4 +1,4 @@
-"""Saved results. Each revision of the source has its own directory, so that a page never mixes two of them."""
+"""Saved results. Each revision of the source has its own directory, so that a table never mixes two of them."""
 
 from __future__ import annotations
 

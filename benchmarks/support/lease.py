@@ -27,15 +27,16 @@ def shorten_quiet_period(cluster: Cluster) -> None:
     cluster.command("/prop", f"TimingQuietPeriod={QUIET_PERIOD_S}")
 
 
-def await_quiet_lease(cluster: Cluster, earlier_ms: int = AUTO_START_MS) -> None:
+def await_quiet_lease(cluster: Cluster, earlier_ms: int = AUTO_START_MS, shortest_ms: int = STEPS_MS[0]) -> None:
     """Wait for the state that five quiet minutes would produce. A busy machine may never reach it, which is no error.
 
-    ``earlier_ms`` is a lease that the cluster may have had just before the call.
+    ``earlier_ms`` is a lease that the cluster may have had just before the call. ``shortest_ms`` is the shortest
+    that its configuration allows.
     """
     shorten_quiet_period(cluster)
     started_s = changed_s = time.monotonic()
     leases_ms = [lease_ms(cluster)]
-    while leases_ms[-1] > STEPS_MS[0] and time.monotonic() < started_s + TIMEOUT_S:
+    while leases_ms[-1] > shortest_ms and time.monotonic() < started_s + TIMEOUT_S:
         time.sleep(0.25)
         current_ms = lease_ms(cluster)
         if current_ms != leases_ms[-1]:

@@ -116,6 +116,18 @@ def test_a_tree_that_changes_is_not_measured(root, capsys):
     assert "with uncommitted changes" in " ".join((root / "README.md").read_text().split())
 
 
+def test_one_series_is_published_without_changing_the_other(root, tmp_path):
+    (root / "README.md").write_text(PAGE.format("summary") + PAGE.format("pause summary"))
+    calls = {"calls": str(tmp_path / "calls")}
+    plan = [[Part(name, 1, fake_parts.crashes, 5, calls)] for name in ("web", "pauses-slow-crash-clussvc")]
+
+    assert 0 == main(["pauses-*"], root, plan)
+
+    page = (root / "README.md").read_text()
+    assert page.startswith(PAGE.format("summary"))
+    assert "| … its node crashes | 0.50 s | not measured |" in page
+
+
 def test_a_fault_that_never_ended_has_no_time_and_no_flaw_is_hidden():
     trial = {"fault": "isolated", "outage_s": 2, "served": True, "twice": False}
     parts = {
@@ -136,7 +148,7 @@ def test_the_pages_have_exactly_the_parts_that_are_rendered():
 
 @pytest.mark.parametrize("name", tables.RENDERERS)
 def test_every_table_can_do_without_its_parts(name):
-    assert tables.render(name, {"other": measured({})})
+    assert tables.render(name, {"other": measured({}), "pauses-other": measured({})})
 
 
 def test_the_plan_has_unique_names():
