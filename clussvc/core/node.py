@@ -220,6 +220,15 @@ class NodeCore:
         return tuple(actions)
 
     @property
+    def has_fence_deadline(self) -> bool:
+        """Whether the node is stopping its resources, and self-fences if that takes too long."""
+        return self._context.admission.has_fence_deadline
+
+    def discount_pause(self, paused_ms: int) -> None:
+        """Leave a measured pause of the machine out of that time. Call this before the first event after the pause."""
+        self._context.admission.discount_pause(paused_ms)
+
+    @property
     def deadline_ms(self) -> int:
         """The latest time for the next Tick."""
         context, phase, sender = self._context, self._context.admission.phase, self._heartbeats.sender

@@ -209,6 +209,16 @@ class Admission:
         if self.cleaning_up and self.until_ms is not None:
             self.until_ms = max(self.until_ms, until_ms)
 
+    @property
+    def has_fence_deadline(self) -> bool:
+        """Whether the node self-fences if resources still run at ``until_ms``."""
+        return self.until_ms is not None and (self.cleaning_up or self.phase is NodePhase.STOPPING)
+
+    def discount_pause(self, paused_ms: int) -> None:
+        """Postpone that deadline by a time in which the whole machine was paused."""
+        if self.until_ms is not None and self.has_fence_deadline:
+            self.until_ms += paused_ms
+
     def cleaned(self) -> None:
         """Record that nothing from an earlier incarnation is left."""
         self._transition(Trigger.CLEAN, self.note if self.incarnation else "")

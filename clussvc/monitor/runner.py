@@ -269,7 +269,7 @@ class ResourceMonitor(HandleSink):
         """
         if owner == threads.MONITOR:
             # Without a service, only this process can still fence the machine.
-            if not (self._link.gone and self._self_fence is not None):
+            if not (self._link.gone and self._terminate_requests.can_self_fence):
                 raise RuntimeError(f"the shared {description}")
         elif (slot := self._states.slots.get(owner)) is not None:
             if slot.handle.in_run:
@@ -323,9 +323,10 @@ class ResourceMonitor(HandleSink):
         def leave(left: Survivors) -> None:
             self._left = left
             # If something is left, stay alive for self-fencing.
-            self._done = not left or self._self_fence is None
+            self._done = not left or not self._terminate_requests.can_self_fence
 
-        ends_ms = self._deadman.lease_until_ms() or self._deadman.now_ms()
+        # The deadman sets the deadline of a lease that has already expired.
+        ends_ms = max(self._deadman.lease_until_ms() or 0, self._deadman.now_ms())
         threading.Thread(
             target=self._terminate_requests.terminate_or_fence,
             args=(ends_ms, f"the service is gone ({reason})", leave),

@@ -36,6 +36,7 @@ from clussvc.core.events import (
 from clussvc.core.node import NodeCore
 from clussvc.global_update.updates import Proposal, Update
 from clussvc.linux.clock import SLOWEST_RATE, steady_ms
+from clussvc.linux.process.pauses import PauseMeter
 from clussvc.linux.wakeup import Wakeup
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model import reports
@@ -56,6 +57,7 @@ from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
 from clussvc.ports import ConfigStore
+from clussvc.service.cleanup_pauses import CleanupPauses
 from clussvc.service.gc_scheduler import GcScheduler
 from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.tracing import Tracing
@@ -346,6 +348,7 @@ class Runtime:
         """The time of the last turn, if no view has been taken since."""
         self._node = self._last_view.node
         self._acted_index = self._followed_index = core.index
+        self._pauses = CleanupPauses(lambda: PauseMeter(clock.now_ms))
         self._quorum_until_ms = 0
         self._applied = threading.Condition()
         self._replies: dict[RequestId, _PendingReply] = {}
@@ -389,6 +392,7 @@ class Runtime:
         due_ms = self._core.deadline_ms
         now_ms = self._clock.now_ms()
         wake_ms = min(due_ms, self._lines_due_ms) if self._unlogged else due_ms
+        wake_ms = self._pauses.wake_ms(wake_ms)
         in_burst = now_ms < self._burst_until_ms
         if in_burst or self._plan_due_ms:
             wake_ms = min(wake_ms, self._burst_until_ms)
@@ -436,8 +440,10 @@ class Runtime:
         tick_follows = started_ms < self._plan_due_ms and _is_command(event)
         with self._turning:
             wall_ms = self._clock.wall_ms()
+            self._core.discount_pause(self._pauses.take_ms())
             actions = self._core.handle(event, now_ms=started_ms, wall_ms=wall_ms, more=more, tick_follows=tick_follows)
             self._view_due_ms = started_ms
+        self._pauses.follow(started_ms, has_deadline=self._core.has_fence_deadline)
         self._quorum_until_ms = self._core.quorum_until_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
             self._handle_applied(event)

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
+from clussvc.linux.process.pauses import Countdown
 from clussvc.linux.process.procfs import all_processes, environment_of
 from clussvc.linux.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 
@@ -266,7 +267,7 @@ def kill_all(
     ``at_once`` is called before each scan to kill most of them in one step. Processes for which ``is_harmless`` is
     true count as gone (:mod:`.exiting`).
     """
-    deadline_ms = monotonic_ms() + limit_ms
+    countdown = Countdown(limit_ms)
     found: tuple[ProcessInfo, ...] = ()
 
     def with_dying(processes: Mapping[int, ProcessInfo]) -> set[int]:
@@ -284,7 +285,7 @@ def kill_all(
             return ()
         pidfds = [pidfd for process in found if (pidfd := send_signal(process, signal.SIGKILL)) is not None]
         _wait_for_all(pidfds, KILL_ROUND_MS)
-        if monotonic_ms() >= deadline_ms:
+        if countdown.is_over():
             return tuple(process.pid for process in remaining())
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.linux.process.pauses import Countdown
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.entry_points import TERMINATE_RETRY_WINDOW_MS, retry_until_known
@@ -79,12 +79,10 @@ class CrashCleanup:
 
     def wait(self, limit_ms: int) -> set[ResourceId]:
         """Wait until each cleanup has succeeded or failed once since ``undo``. Returns the unfinished resources."""
-        deadline_ms = monotonic_ms() + limit_ms
+        countdown = Countdown(limit_ms)
         with self._changed:
-            while any(not each.problem for each in self._busy.values()):
-                if (left_ms := deadline_ms - monotonic_ms()) <= 0:
-                    break
-                self._changed.wait(left_ms / 1000)
+            while any(not each.problem for each in self._busy.values()) and not countdown.is_over():
+                self._changed.wait(countdown.next_wait_s())
             return set(self._busy)
 
     def _worker(self, record: UndoRecord) -> Callable[[], None]:

@@ -20,8 +20,10 @@ import os
 import select
 import threading
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 
 from clussvc.linux.clock import SLOWEST_RATE
+from clussvc.linux.process.pauses import PauseMeter
 from clussvc.linux.syscalls import arm_boottime_timer, boottime_ms, make_boottime_timer
 from clussvc.monitor.failsafe.lease_shm import SharedLease
 
@@ -56,10 +58,20 @@ class StartGate:
                 self._closed -= 1
 
 
-class Deadman:
-    """Calls ``fire(lease_ended_ms)`` in its own thread when the lease expires. It starts disarmed, without a lease."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LeaseExpiry:
+    """The times of an expired lease, on its clock."""
 
-    def __init__(self, fire: Callable[[int], None], shared_lease: SharedLease | None = None) -> None:
+    ended_ms: int
+    noticed_ms: int
+    budget_from_ms: int
+    """The start of the release budget. It is later than the end by the time in which nothing could run."""
+
+
+class Deadman:
+    """Calls ``fire`` in its own thread when the lease expires. It starts disarmed, without a lease."""
+
+    def __init__(self, fire: Callable[[LeaseExpiry], None], shared_lease: SharedLease | None = None) -> None:
         """The service writes lease extensions to ``shared_lease``. Without it, only ``extend`` extends the lease."""
         self._fire = fire
         self._shared_lease = shared_lease
@@ -69,6 +81,8 @@ class Deadman:
         self._lock = threading.Lock()
         self._until_ms: int | None = None
         self._next_ms: int | None = None
+        self._granted_ms = 0
+        """When the lease arrived after a time without one. A pause can make it arrive after its own end."""
         self._firing = False
         self._ended_ms: int | None = None
         self._timer = make_boottime_timer()
@@ -90,6 +104,8 @@ class Deadman:
             if self._firing or overdue:
                 self._next_ms = until_ms
                 return
+            if self._until_ms is None:
+                self._granted_ms = self.now_ms()
             self._until_ms = until_ms
             self._arm(until_ms)
 
@@ -138,7 +154,8 @@ class Deadman:
         arm_boottime_timer(self._timer, boottime_ms() + math.ceil((until_ms - self.now_ms()) * SLOWEST_RATE))
 
     def _watch(self) -> None:
-        _raise_priority()
+        raise_thread_priority(1)
+        meter = PauseMeter(self.now_ms)
         poller = select.poll()
         poller.register(self._timer, select.POLLIN)
         while True:
@@ -146,17 +163,21 @@ class Deadman:
             with contextlib.suppress(BlockingIOError):
                 os.read(self._timer, 8)
             with self._lock:
+                reading = meter.read()
                 ended_ms = self._until_ms
                 if ended_ms is None or self._was_extended():
                     continue
-                if self.now_ms() < ended_ms:
+                if reading.now_ms < ended_ms:
                     self._arm(ended_ms)
                     continue
                 self._firing = True
                 self._until_ms, self._ended_ms = None, ended_ms
+                from_ms = max(ended_ms, self._granted_ms)
+            from_ms += reading.paused_ms(from_ms)
             try:
-                self._fire(ended_ms)
+                self._fire(LeaseExpiry(ended_ms=ended_ms, noticed_ms=reading.now_ms, budget_from_ms=from_ms))
             finally:
+                meter.read()  # The waits of this release must not hide the next pause.
                 self._rearm()
 
     def _rearm(self) -> None:
@@ -164,14 +185,15 @@ class Deadman:
             self._firing = False
             self._until_ms, self._next_ms = self._next_ms, None
             if self._until_ms is not None:
+                self._granted_ms = self.now_ms()
                 self._arm(self._until_ms)
 
 
-def _raise_priority() -> None:
+def raise_thread_priority(priority: int) -> None:
     """Switch to real-time scheduling if permitted, or else try a better nice value."""
     # Threads and processes started by this thread must not inherit the priority.
     try:
-        os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(1))
+        os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
     except OSError:
         with contextlib.suppress(OSError):
             os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))

@@ -13,11 +13,11 @@ import threading
 from collections.abc import Callable, Collection
 from typing import Final
 
-from clussvc.linux.syscalls import boottime_ms, monotonic_ms
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import DeadmanFired, EverythingTerminated, MonitorReport, TerminateEverything
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
-from clussvc.monitor.failsafe.deadman import StartGate
+from clussvc.monitor.failsafe.deadman import LeaseExpiry, StartGate
 from clussvc.monitor.failsafe.lease_shm import SharedLease
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
 from clussvc.monitor.failsafe.terminator import Keep, Outcome, Terminator
@@ -50,7 +50,6 @@ class TerminateRequests:
         lease: SharedLease | None,
     ) -> None:
         self._lease = lease
-        self._now_ms = lease.now_ms if lease is not None else boottime_ms
         self._terminator = terminator
         self._states = states
         self._loop = loop
@@ -104,24 +103,27 @@ class TerminateRequests:
         share_ms = max(left_ms // 2, int(self._budget_ms() * SUSPEND_SHARE_MIN))
         return Keep(resources=resources, deadline_ms=monotonic_ms() + share_ms)
 
-    def handle_lease_expired(self, ended_ms: int) -> None:
+    def handle_lease_expired(self, expiry: LeaseExpiry) -> None:
         """Handle the expiry of the lease. Runs in the deadman thread."""
 
         def answer(left: Survivors) -> None:
             if self._lease is not None and not left:
                 self._lease.mark_released()
-            self._report(DeadmanFired(lease_ended_ms=ended_ms, left=left))
+            self._report(DeadmanFired(lease_ended_ms=expiry.ended_ms, left=left))
 
         self.unacknowledged = True
-        now_ms, budget_ms = self._now_ms(), self._budget_ms()
+        budget_ms = self._budget_ms()
         may_suspend = any(slot.spec.suspend_ms for slot in [*self._states.slots.values()])
-        # If the whole budget has passed unnoticed, the machine was paused. Fencing it would be no faster than
-        # suspending, so the budget starts again, as it does in the service.
-        from_ms = now_ms if may_suspend and now_ms >= ended_ms + budget_ms else ended_ms
-        keep = self._keep(None, from_ms + budget_ms - now_ms)
+        from_ms = expiry.budget_from_ms
+        if may_suspend and expiry.noticed_ms >= expiry.ended_ms + budget_ms:
+            # It is too late to fence in time, whatever the cause. The budget starts again, as it does in the service.
+            from_ms = expiry.noticed_ms
+        reason = "the lease of this node expired"
+        finish = self._arm_self_fence(from_ms, reason, expiry.noticed_ms)
+        keep = self._keep(None, from_ms + budget_ms - expiry.noticed_ms)
         if may_suspend:
             self.boost.begin(budget_ms)
-        self.terminate_or_fence(from_ms, "the lease of this node expired", answer, keep)
+        finish(self.terminate_all(reason, answer, keep))
 
     def start_in_thread(
         self,
@@ -146,18 +148,23 @@ class TerminateRequests:
         thread.start()
         self._first_thread = first or thread
 
-    def terminate_or_fence(
-        self, lease_ended_ms: int, reason: str, then: Callable[[Survivors], None], keep: Keep | None = None
-    ) -> None:
-        """Terminate everything, and self-fence if that is not done one release budget after the lease
-        expired. Blocks.
-        """
-        if self._self_fence is None:
-            self.terminate_all(reason, then, keep)
-            return
-        number = self._self_fence.arm(lease_ended_ms, reason)
-        left = self.terminate_all(reason, then, keep)
-        self._self_fence.finish(number, clean=not left)
+    def terminate_or_fence(self, from_ms: int, reason: str, then: Callable[[Survivors], None]) -> None:
+        """Terminate everything, and self-fence if that is not done one release budget after ``from_ms``. Blocks."""
+        finish = self._arm_self_fence(from_ms, reason, from_ms)
+        finish(self.terminate_all(reason, then))
+
+    @property
+    def can_self_fence(self) -> bool:
+        """Whether this monitor has a method to fence the machine."""
+        return self._self_fence is not None and self._self_fence.is_enabled()
+
+    def _arm_self_fence(self, from_ms: int, reason: str, noticed_ms: int) -> Callable[[Survivors], None]:
+        """Set the deadline of a terminate-all, and return the function that takes its result."""
+        timer = self._self_fence
+        if timer is None or not timer.is_enabled():
+            return lambda _left: None
+        number = timer.arm(from_ms, reason, noticed_ms)
+        return lambda left: timer.finish(number, clean=not left)
 
     def terminate_all(self, reason: str, then: Callable[[Survivors], None], keep: Keep | None = None) -> Survivors:
         """Terminate everything. Blocks until that is done; ``then`` runs in the main loop."""

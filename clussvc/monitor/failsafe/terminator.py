@@ -19,9 +19,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.pauses import Countdown
 from clussvc.linux.process.send_queues import stop_sending
 from clussvc.linux.process.tree import RESOURCE_MARKER, ProcessInfo, ProcessSelector, everything_of, kill_all, marker_of
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.states import ResourceState, StateChangeReason
@@ -202,9 +202,10 @@ class Terminator:
     def _call_terminate(self, slots: list[ResourceSlot], left: set[ResourceId]) -> None:
         recorded = {record.resource for record in self._undo_log.all()}
         active = [slot for slot in slots if _is_busy(slot) or slot.spec.resource in recorded]
-        deadline_ms = monotonic_ms() + TERMINATE_TIMEOUT_MS
+        countdown = Countdown(TERMINATE_TIMEOUT_MS)
         for call in [self._pool.submit(self._terminate_call(slot, left)) for slot in active]:
-            call.finished.wait(max(deadline_ms - monotonic_ms(), 0) / 1000)
+            while not call.finished.is_set() and not countdown.is_over():
+                call.finished.wait(countdown.next_wait_s())
 
     def _terminate_call(self, slot: ResourceSlot, left: set[ResourceId]) -> Call:
         aborted = slot.resume_call or slot.suspend_call or slot.call

@@ -39,6 +39,8 @@ class PriorityBoost:
             with contextlib.suppress(OSError):
                 if self._timer is None:
                     self._former[thread] = os.sched_getscheduler(thread), os.sched_getparam(thread)
+                if os.sched_getparam(thread).sched_priority > _PRIORITY.sched_priority:
+                    continue
                 flags = 0 if thread in passing_on else os.SCHED_RESET_ON_FORK
                 os.sched_setscheduler(thread, os.SCHED_RR | flags, _PRIORITY)
         if self._timer is None:

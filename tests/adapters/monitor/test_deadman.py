@@ -32,14 +32,11 @@ from clussvc.monitor.protocol import command_codec
 from tests.adapters.resources.conftest import COMMAND, Driver, alive, marked, read_pid, spec, wait_until
 
 HANG_HARD = """
-import time
+import os
 def online(resource):
+    os.mkfifo("{folder}/never")
     resource.start_process(["sh", "-c", "echo $$ > {folder}/pid; exec sleep 1000"])
-    while True:
-        try:
-            time.sleep(0.01)
-        except BaseException:
-            pass
+    open("{folder}/never").close()  # An abort would end a loop, but does not interrupt a system call.
 def looks_alive(resource):
     return True
 is_alive = looks_alive

@@ -13,7 +13,7 @@ import pytest
 from clussvc.linux.syscalls import arm_boottime_timer, boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired, LeaseExtended, MonitorReport
 from clussvc.monitor.failsafe import deadman, lease_shm
-from clussvc.monitor.failsafe.deadman import Deadman
+from clussvc.monitor.failsafe.deadman import Deadman, LeaseExpiry
 from clussvc.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
 from tests.adapters.resources.conftest import Driver, wait_until
 
@@ -33,8 +33,8 @@ class Watched:
         os.close(descriptor)
         self.deadman.start()
 
-    def _fire(self, ended_ms: int) -> None:
-        self.fired.append(ended_ms)
+    def _fire(self, expiry: LeaseExpiry) -> None:
+        self.fired.append(expiry.ended_ms)
 
 
 @pytest.fixture

@@ -73,6 +73,7 @@ from clussvc.global_update.updates import (
     StopNode,
     Update,
 )
+from clussvc.linux.process.pauses import TICK_MS, PauseMeter, ThreadCounters
 from clussvc.membership.connectivity import LinkStatus
 from clussvc.membership.heartbeat import Heartbeat, ReceivedHeartbeat
 from clussvc.membership.heartbeat_sender import SendHeartbeats
@@ -99,6 +100,7 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.reports import bad_argument
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
+from clussvc.service.cleanup_pauses import CleanupPauses
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 GROUP, APP, OWN = GroupId("cluster-group"), ResourceId("app"), ResourceId("own")
@@ -1483,3 +1485,24 @@ def test_ping_targets_are_used_only_on_client_networks() -> None:
     assert PingNetworks(targets={0: ("10.0.0.254",)}) in emitted
     emitted = bench.commit(SetNetworkProperties(network=first, common={"Role": 1}))
     assert PingNetworks(targets={}) in emitted
+
+
+@pytest.mark.parametrize("is_paused", [True, False])
+def test_only_a_pause_postpones_the_self_fencing_of_a_stuck_release(bench: NodeHarness, is_paused: bool) -> None:
+    """The service is paused or starved from the start of the release until a millisecond before its deadline."""
+    bench.online()
+    bench.now_ms += LAN.lease_ms + 1
+    bench.handle(Tick())
+    counters = ThreadCounters()
+    pauses = CleanupPauses(lambda: PauseMeter(lambda: bench.now_ms, lambda: counters))
+    pauses.follow(bench.now_ms, has_deadline=bench.core.has_fence_deadline)
+    bench.now_ms += LAN.release_budget_ms - 1
+    counters = ThreadCounters(queued_ms=0 if is_paused else LAN.release_budget_ms - 1)
+    woke_ms = bench.now_ms
+
+    bench.core.discount_pause(pauses.take_ms())
+    while not fences(bench.handle(Tick())):
+        bench.now_ms = pauses.wake_ms(bench.core.deadline_ms)
+        bench.core.discount_pause(pauses.take_ms())
+
+    assert bench.now_ms - woke_ms == (LAN.release_budget_ms - TICK_MS if is_paused else 1)
