@@ -33,6 +33,7 @@ from clussvc.global_update.updates import (
     flattened,
 )
 from clussvc.linux.syscalls import wall_ms
+from clussvc.membership.self_fencing import SELF_FENCING_TOPIC
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -126,8 +127,9 @@ class WhatIfRun(DryRun):
         self.notes.append(f"A preview does not examine the {what}; the change is refused if it is unsuitable.")
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
-        """Ask no node about a quorum disk or witness that was not prepared, and refuse all other queries."""
-        del nodes
+        """Ask no node about a quorum disk or witness that was not prepared, and refuse most other queries."""
+        if question["topic"] == SELF_FENCING_TOPIC:  # Its test leaves nothing armed.
+            return dict(self._access.inquire(question, nodes))
         if question["topic"] not in ("quorum-disk", "witness-marker"):
             raise self._refused()
         return {}

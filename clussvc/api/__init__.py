@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from clussvc.api import operation as operation
     from clussvc.api import resource as resource
     from clussvc.api import resource_type as resource_type
+    from clussvc.api import self_fence as self_fence
     from clussvc.api import token as token
     from clussvc.api import upkeep as upkeep
     from clussvc.deployment import requests as deployment

@@ -33,6 +33,7 @@ MODULES: Final = {
     "EventStream": ".event_stream",
     "Insight": ".insight",
     "Upkeep": ".upkeep",
+    "SelfFence": ".self_fence",
     "HttpApi": ".http_api",
     "Token": ".token",
     "Nlb": ".nlb",

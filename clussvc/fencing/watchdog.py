@@ -40,6 +40,9 @@ _DISABLE, _ENABLE = 1, 2
 _MAGIC_CLOSE: Final = 0x0100
 
 FEEDS_PER_TIMEOUT: Final = 5
+FEED_INTERVAL_S_MAX: Final = 1.0
+RECHECK_S: Final = 0.02
+"""After a pause the feeder may wake before the core, and little of the timeout may be left."""
 LONGEST_S: Final = (65_535, 3_600, 600, 240, 60)
 """Timeouts to try for a watchdog that is no longer fed and cannot be stopped. Drivers accept different maxima."""
 
@@ -162,11 +165,14 @@ class WatchdogFeeder:
     """Feeds a watchdog while the core is alive."""
 
     def __init__(self, watchdog: Watchdog, clock: WatchdogClock) -> None:
-        self._watchdog = watchdog
+        self.watchdog = watchdog
         self._clock = clock
         self._lock = threading.Lock()
         self._until_ms: int | None = None
-        self._expired = False
+        self.has_expired = False
+        self.has_failed = False
+        """Whether the device refused the last feed, as after its removal."""
+        self._is_disarmed = False
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._work, name="watchdog", daemon=True)
 
@@ -181,8 +187,8 @@ class WatchdogFeeder:
     def expire(self) -> int:
         """Stop feeding permanently and make the watchdog fire soon. Return the seconds until the reset."""
         with self._lock:
-            self._expired = True
-            return self._watchdog.expire_soon()
+            self.has_expired = True
+            return 0 if self._is_disarmed else self.watchdog.expire_soon()
 
     def stop(self, *, disarm: bool) -> int:
         """Stop feeding. Without ``disarm`` the watchdog fires, unless a new service feeds it.
@@ -191,12 +197,23 @@ class WatchdogFeeder:
         """
         self._stopped.set()
         self._thread.join(5)
-        return self._watchdog.disarm() if disarm and not self._expired else 0
+        with self._lock:
+            self._is_disarmed = disarm and not self.has_expired
+            return self.watchdog.disarm() if self._is_disarmed else 0
 
     def _work(self) -> None:
-        while not self._stopped.wait(self._watchdog.timeout_s / FEEDS_PER_TIMEOUT):
+        interval_s = min(self.watchdog.timeout_s / FEEDS_PER_TIMEOUT, FEED_INTERVAL_S_MAX)
+        alive = True
+        while not self._stopped.wait(interval_s if alive else RECHECK_S):
             with self._lock:
                 alive = self._until_ms is None or self._clock.now_ms() < self._until_ms
-                if alive and not self._expired:
-                    with contextlib.suppress(OSError):
-                        self._watchdog.feed()
+                if alive and not self.has_expired:
+                    self._feed()
+
+    def _feed(self) -> None:
+        try:
+            self.watchdog.feed()
+        except OSError:
+            self.has_failed = True
+        else:
+            self.has_failed = False

@@ -137,6 +137,8 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "WithholdGroups": 15,
     "ReportInterruption": 16,
     "ClearInterruptions": 16,
+    "SetSelfFencing": 16,
+    "ReportSelfFencing": 16,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -157,6 +159,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("deleted", "kills", "operations"),
         "witness_credential",
         "api_tokens",
+        "self_fencing",
         "patch_scheduled_ms",
         "outage_reported_ms",
         "certificate_expiry_ms",
@@ -167,6 +170,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("fence_pending", "unfence_failure", "second_copies"),
+        *("self_fence_methods", "self_fence_lost", "self_fence_detail"),
         *("withheld", "paused_by_patch", "type_faults"),
     ),
     "Group": (

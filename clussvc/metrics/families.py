@@ -140,6 +140,8 @@ def _nodes(data: MetricsInput) -> Iterator[Metric]:
     unfenced = [(node.name, bool(node.fence_failure)) for node in nodes]
     yield build.gauge("node_fence_failed", "Whether the node could not be fenced.", "node", unfenced)
     yield from _stability(data)
+    armed = [(node.name, len(node.self_fence_methods)) for node in nodes if config.self_fencing and node.up]
+    yield build.gauge("node_self_fence_methods", "The node's working methods while self-fencing is on.", "node", armed)
     interfaces = [
         (config.node_name(node), network.name, state is InterfaceState.UP)
         for network in config.all_networks

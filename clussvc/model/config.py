@@ -213,6 +213,12 @@ class Node:
     """What the node's probes have found of resources that the cluster runs elsewhere. Set from level 3 on."""
     unfence_failure: str = ""
     """Why this incarnation could not unfence itself, as it last reported. Set from functional level 3 on."""
+    self_fence_methods: tuple[str, ...] = ()
+    """The methods that the node last reported as armed while ``Config.self_fencing`` is on."""
+    self_fence_lost: tuple[str, ...] = ()
+    """The methods that it has had since self-fencing was last enabled, and lacks now."""
+    self_fence_detail: str = ""
+    """Why it lacks a method."""
     weight: int = 1
     """0 if the node must not vote (NodeWeight). ``voter`` follows when the voters can be changed safely."""
     secret_properties: tuple[str, ...] = ()
@@ -632,6 +638,8 @@ class Config:
     """If true, either of two nodes may continue alone after it has fenced the other."""
     fencing_tie_delay_s: int = 0
     """How long the node that is not preferred waits before it fences; 0 means the Timeout of its own fence devices."""
+    self_fencing: str = ""
+    """The method of ``cluster self-fence enable``, or empty. It is no property, so no file or undo can arm a node."""
     enforced_anti_affinity: bool = False
     """If true, all anti-affinity classes are strict."""
     preferred_site: str = ""

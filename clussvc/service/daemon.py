@@ -69,6 +69,7 @@ from clussvc.core.events import (
 )
 from clussvc.core.node import NodeCore
 from clussvc.eventlog.log import record_to_log
+from clussvc.fencing.machine import Machine
 from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
 from clussvc.masking import redact_with
 from clussvc.membership.fence_levels import device_defect
@@ -77,6 +78,7 @@ from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.membership.peer_addresses import Endpoint
 from clussvc.membership.peer_progress import PeerProgress, was_reverted_to_single_node
 from clussvc.membership.round_trips import RoundTrips
+from clussvc.membership.self_fencing import SELF_FENCING_TOPIC
 from clussvc.metrics.switch import MetricsSwitch
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -118,6 +120,7 @@ from clussvc.service.resource_types.problem_cache import ProblemCache
 from clussvc.service.resource_types.readiness_check import ReadinessChecker
 from clussvc.service.resource_types.registration import TypeRegistrar
 from clussvc.service.runtime import Inbox, Runtime, SystemClock
+from clussvc.service.self_fencing.manager import SelfFencing
 from clussvc.service.start_flags import GROUP_EVENTS, StartFlags
 from clussvc.service.will_writer import WillWriter
 from clussvc.service.workers.address_announcer import AddressAnnouncer, handle_announcement
@@ -269,9 +272,8 @@ class ClusterService(Runtime):
         self._fence_recorder = FenceRecorder(
             lambda note, request: self.execute(note, request=request), lambda: self.config().level
         )
+        self._self_fencing = SelfFencing(file, self._boot, Machine(Path("/")), self._clock, self.execute)
         self._fencing = FencingManager(
-            file.self_fence,
-            self._clock,
             self._inbox.put,
             self._silence_of,
             holds_quorum=self.holds_quorum,
@@ -298,6 +300,7 @@ class ClusterService(Runtime):
         if handover is not None:
             self._core.resume(handover.estate)
             self._monitors.resume(handover.ties)
+            self._self_fencing.monitors_release = handover.monitors_release
             log.info("service.resumed", incarnation=handover.estate.incarnation)
 
     def _make_health_probe(self, inbox: Inbox) -> HealthProber:
@@ -536,6 +539,7 @@ class ClusterService(Runtime):
                 "nlb": self._balancers.answer,
                 "http-api": self._console.http_api_state,
                 "samples": self._sampler.answer,
+                SELF_FENCING_TOPIC: self._self_fencing.answer,
                 PATCH_TOPIC: self._answer_patch,
             },
             self._readiness.check_now,
@@ -592,7 +596,7 @@ class ClusterService(Runtime):
             self._start_network()
             if self._lost_log:
                 log.warning("service.shortcoming", because=self._logs.problem)
-        self._shortcomings += self._fencing.open(self._timing)
+        self._shortcomings += self._self_fencing.open(self._core.config, self._timing)
         for shortcoming in self._shortcomings:
             log.warning("service.shortcoming", because=shortcoming)
         self._logs.start()
@@ -677,7 +681,7 @@ class ClusterService(Runtime):
         self._monitors.close()
         self._agents.stop()
         self._fence_recorder.stop()
-        self._fencing.stop(disarm=self._core.holds_nothing)
+        self._self_fencing.stop(disarm=self._core.holds_nothing)
         self._logs.stop()
         self._log_storage.close()
         self._witness.stop()
@@ -739,7 +743,7 @@ class ClusterService(Runtime):
             # Send no heartbeats. The node would be admitted and given groups, but without a log it could not learn of
             # that.
             return
-        self._fencing.feed_watchdog(action.until_ms)
+        self._self_fencing.feed_watchdog(action.until_ms)
         self._presence.admitted |= action.phase is NodePhase.MEMBER
         if not self._has_lease_to_lose and action.phase is not NodePhase.STARTING:
             self._has_lease_to_lose = True
@@ -789,7 +793,8 @@ class ClusterService(Runtime):
         )
 
     def _use_timing(self, action: UseTiming) -> None:
-        before, after = self._fencing.timing_problems(self._timing), self._fencing.timing_problems(action.timing)
+        before = self._self_fencing.of_file.timing_problems(self._timing)
+        after = self._self_fencing.of_file.timing_problems(action.timing)
         if after != before:
             self._shortcomings = (*(each for each in self._shortcomings if each not in before), *after)
             if not before:
@@ -853,6 +858,7 @@ class ClusterService(Runtime):
             monitor_directory(self._node_config.run, name),
             lambda report: self._handle_monitor_report(name, report),
             on_released=lambda report: self._inbox.put(MonitorReported(monitor=name, report=report)),
+            uses_sysrq=self._self_fencing.monitors_use_sysrq,
         )
 
     def _handle_monitor_report(self, name: str, report: MonitorReport) -> None:
@@ -880,6 +886,7 @@ class ClusterService(Runtime):
         return config is not None and NodeId(node) in config.evicted and self._view.holds_quorum
 
     def _follow_config(self, config: Config) -> None:
+        self._self_fencing.update_config(config)
         self._types.update_config(config)
         self._type_problems.update_config(config)
         self._readiness.update_config(config)
@@ -950,11 +957,11 @@ class ClusterService(Runtime):
     def _fence_self(self, action: FenceSelf) -> None:
         config = self._core.config
         reason = with_suspects(action.reason, config, self._view.node) if config else action.reason
-        if self._node_config.self_fence:
+        if self._self_fencing.methods:
             # Fencing does not wait for the disk, so the reason survives only a method that takes a moment.
             self._sign_of_life.self_fence_reason = reason
             self._health_probe.record_now()
-        self._fencing.fence_self(reason)
+        self._self_fencing.fence(reason)
 
     def _fence_node(self, action: FenceNode) -> None:
         self._fencing.fence_node(action.order, self.config().node_name(action.order.devices[0].node))

@@ -22,6 +22,7 @@ from clussvc.fencing.self_fence import parse_methods
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
 from clussvc.linux.clock import boottime_lead_ms
 from clussvc.linux.syscalls import memfd_create
+from clussvc.membership.self_fencing import WATCHDOG_S_MIN
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
@@ -36,7 +37,6 @@ REQUEST_EXPIRY_MS: Final = 3_000
 """Lifetime of a restart request. The client must keep repeating it, so that no restart happens unexpectedly later."""
 PROBE_TIMEOUT_S: Final = 20
 PROBE_VALID_MS: Final = 30_000
-WATCHDOG_S_MIN: Final = 15
 
 PROTOCOL_VERSION: Final = "1"
 """Version of everything that survives an in-place restart: ``Handover``, the monitor protocol, the lease in shared

@@ -381,6 +381,8 @@ def _node_config(
 
 
 def _create(options: argparse.Namespace) -> int:
+    from clussvc.linux.host.hypervisor import is_virtual
+    from clussvc.membership.self_fencing import advice_for_new_cluster
     from clussvc.quorum.devices.discovery import examine
     from clussvc.setup.bootstrap import create_cluster, new_cluster_id
     from clussvc.setup.local_addresses import check_local_addresses, loopback_note
@@ -399,6 +401,8 @@ def _create(options: argparse.Namespace) -> int:
         print("No other node can join before the quorum is changed: cluster quorum set majority")
     if note := loopback_note(addresses):
         print(note)
+    else:
+        print(*advice_for_new_cluster(is_virtual=is_virtual()), sep="\n")
     print("Start the service of this node with:")
     print(f"  {_start_command(options.config)}")
     return 0

@@ -127,24 +127,32 @@ def _secrets(in_use: Path) -> list[bytes]:
 
 def _make_self_fence(
     means: tuple[SelfFenceMethod, ...], budget_ms: int, lease: SharedLease | None, run_directory: Path
-) -> SelfFenceTimer | None:
-    """Create the self-fence timer for the configured methods, or None if there are none.
+) -> SelfFenceTimer:
+    """Create the self-fence timer for the node file's methods, or else for those that the service arms later.
 
     The watchdog is left out: the service feeds it, and a dead service stops doing so anyway.
     """
     means = tuple(each for each in means if each.kind != "watchdog")
-    if not means:
-        return None
     recorder = FenceRecorder(run_directory)
 
+    def methods() -> tuple[SelfFenceMethod, ...]:
+        if lease is not None and lease.uses_sysrq:
+            return (SelfFenceMethod(kind="sysrq"),)
+        return means
+
+    def is_enabled() -> bool:
+        return bool(methods())
+
     def fence(reason: str) -> None:
+        if not is_enabled():
+            return
         recorder.begin(reason)
-        fence_self(means, expire_watchdog=lambda: None, report=lambda one, what: recorder.log(f"{one}: {what}"))
+        fence_self(methods(), expire_watchdog=lambda: None, report=lambda one, what: recorder.log(f"{one}: {what}"))
         recorder.flush()
 
     if lease is None:
-        return SelfFenceTimer(fence, lambda: budget_ms)
-    return SelfFenceTimer(fence, lambda: lease.budget_ms or budget_ms, lease.now_ms)
+        return SelfFenceTimer(fence, lambda: budget_ms, is_enabled=is_enabled)
+    return SelfFenceTimer(fence, lambda: lease.budget_ms or budget_ms, lease.now_ms, is_enabled)
 
 
 if __name__ == "__main__":

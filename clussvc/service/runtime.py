@@ -57,9 +57,9 @@ from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
 from clussvc.ports import ConfigStore
-from clussvc.service.cleanup_pauses import CleanupPauses
 from clussvc.service.gc_scheduler import GcScheduler
 from clussvc.service.known_secrets import KnownSecrets
+from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
 from clussvc.service.tracing import Tracing
 
 BROKEN_INVARIANT = 70

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.fencing.armed_record import disarm_recorded, read_armed
 from clussvc.fencing.self_fence import fence_self, parse_methods
 from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.config import Resource
@@ -70,10 +71,12 @@ def release(file: NodeConfig) -> None:
     """
     with service_lock(file.data):
         problem = terminate_resources(file.run, SURVIVORS_S)
-    if not problem:
-        return
+        if not problem:
+            disarm_recorded(file.run)
+            return
+    entries = file.self_fence or read_armed(file.run).entries
     # A dead service no longer feeds the watchdog.
-    if methods := tuple(method for method in parse_methods(file.self_fence) if method.kind != "watchdog"):
+    if methods := tuple(method for method in parse_methods(entries) if method.kind != "watchdog"):
         print(f"clussvc: this machine fences itself: {problem}", flush=True)
         fence_self(methods, expire_watchdog=lambda: None, report=lambda method, text: print(f"{method}: {text}"))
     raise ClusterError("resources-left", f"resources may still be running ({problem}). Stop them, or reboot")

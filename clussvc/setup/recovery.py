@@ -119,6 +119,7 @@ def _quiesced(config: Config) -> Config:
         groups={key: replace(each, persistent_state=False) for key, each in config.groups.items()},
         resources={key: replace(each, persistent_state=False) for key, each in config.resources.items()},
         checkpoints={key: replace(each, node=None) for key, each in config.checkpoints.items()},
+        self_fencing="",  # These may be other machines, which nobody has tested.
         tokens={},
         holds={},
         holds_left={},

@@ -17,6 +17,7 @@ from typing import Any
 
 from clussvc import __version__
 from clussvc.comms.net_probe import probe_paths, start_echo
+from clussvc.linux.host.hypervisor import is_virtual
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.model.errors import ClusterError
@@ -42,6 +43,7 @@ def inventory(directory: Path) -> dict[str, Any]:
         "machine": f"{system}, {os.cpu_count()} cores, {memory_gb:.0f} GiB",
         "free_mb": shutil.disk_usage(directory).free >> 20,
         "sync_ms": sync_ms,
+        "virtual": is_virtual(),
     }
 
 

@@ -21,7 +21,7 @@ PROPERTIES: Final = {
     r"EnableEventLogReplication": "every node has all events",
     r"DefaultNetworkRole": "set the Role of each network",
     r"QuorumArbitrationTimeM(in|ax)|ClusSvcHeartbeatTimeout": "see TimingProfile",
-    r"HangRecoveryAction": "see self_fence in the node configuration file",
+    r"HangRecoveryAction": "see 'cluster self-fence'",
     r"(Enable)?ResourceDllDeadlock\w+|DeadlockTimeout": "PendingTimeout limits every call",
     r"(Same|Cross)Subnet(Delay|Threshold)": "see TimingProfile",
     r"ClusterLog(Level|Size)": "see cluster log",

@@ -53,6 +53,7 @@ SECTIONS: Final = {
         "config": Subject("administration.configuration", "Configure the cluster; export, apply, undo and back up."),
         "quorum": Subject("nodes.quorum", "Show and change how the cluster decides which nodes may run."),
         "fence": Subject("nodes.fence", "Create and test fence devices (STONITH)."),
+        "self-fence": Subject("nodes.self_fence", "Let nodes reset themselves by watchdog or sysrq."),
         "network": Subject("nodes.network", "Show and configure the networks between the nodes."),
         "interface": Subject("nodes.network", "Show and configure the network interfaces of the nodes."),
         "nlb": Subject("services.nlb", "Balance the clients of one address over several nodes."),
@@ -96,7 +97,7 @@ SUBJECTS: Final = {word: subject for section in SECTIONS.values() for word, subj
 _WITH_OWN_GRAMMAR: Final = ("mirror", "file-server")
 """The packages whose cluster.exe form was released before it could be derived."""
 _PACKAGES: Final = tuple(manifest.word for manifest in BUILT_IN if manifest.word not in _WITH_OWN_GRAMMAR)
-DERIVED: Final = ("deploy", *_PACKAGES, "operation", "api", "token", "patch")
+DERIVED: Final = ("deploy", *_PACKAGES, "operation", "api", "token", "patch", "self-fence")
 """The subjects of this release whose cluster.exe form is derived from their declarations."""
 
 

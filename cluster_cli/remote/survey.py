@@ -30,6 +30,8 @@ class Survey:
     port: int
     profile: str
     findings: list[FindingRow]
+    is_virtual: bool = False
+    """Whether any of the machines runs on a hypervisor."""
 
     def node_arguments(self, name: str) -> list[str]:
         """Return a node's arguments for ``clussvc create`` and ``clussvc join``."""
@@ -89,4 +91,12 @@ def survey(
     found = worst_first(
         [*candidates.candidate_findings(facts, networks, listeners, timing), *path_findings(paths, timing.lease_ms)]
     )
-    return Survey(dict(zip(facts, hosts, strict=True)), networks, int(port), timing.setting, [*map(finding_row, found)])
+    is_virtual = any(machine.get("virtual") for machine in replies)
+    return Survey(
+        dict(zip(facts, hosts, strict=True)),
+        networks,
+        int(port),
+        timing.setting,
+        [*map(finding_row, found)],
+        is_virtual,
+    )

@@ -197,6 +197,9 @@ class FakeAccess:
         }
         if question.get("topic") == "restart":
             well = self._restart(*nodes, question["process"])
+        if question.get("topic") == "self-fence":
+            setting = self.config().self_fencing
+            well = {"setting": setting, "methods": ["sysrq"] if setting or "test" in question else [], "detail": ""}
         if question.get("topic") == "nlb":
             well = {"status": {"findings": []}}
         if question.get("topic") == "resource-log":

@@ -74,6 +74,7 @@ class Machine:
         words = shlex.split(
             "qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -daemonize -pidfile pid "
             "-machine q35 -accel tcg -cpu Westmere -m 1536 -serial file:console.log -qmp unix:qmp,server=on,wait=off "
+            "-device i6300esb "
             "-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
         )
         words += ["-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_INITRAMFS"]]
@@ -135,11 +136,15 @@ class Machine:
 
     def resize_disk(self, name: str, size_mb: int) -> None:
         """Enlarge a disk of the running machine."""
-        resize = {"execute": "block_resize", "arguments": {"device": name, "size": size_mb << 20}}
+        self.command_emulator("block_resize", device=name, size=size_mb << 20)
+
+    def command_emulator(self, name: str, **arguments: object) -> None:
+        """Run a QMP command."""
+        command = {"execute": name, "arguments": arguments}
         with socket.socket(socket.AF_UNIX) as monitor, contextlib.chdir(self.directory):
             monitor.connect("qmp")
             with monitor.makefile() as lines:
-                for request in ({"execute": "qmp_capabilities"}, resize):
+                for request in ({"execute": "qmp_capabilities"}, command):
                     monitor.sendall(json.dumps(request).encode())
                     reply = next(each for each in map(json.loads, lines) if each.keys() & {"return", "error"})
                     assert "error" not in reply, reply

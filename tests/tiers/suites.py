@@ -64,7 +64,7 @@ def _emulated(name: str, contents: str, minutes: int, *options: str) -> Suite:
 
 
 def _mirrored(name: str, contents: str, minutes: int, keywords: str) -> Suite:
-    tests = ("tests/machines", "--ignore=tests/machines/test_mixed_failures.py", "-k", keywords)
+    tests = ("tests/machines/test_mirrored_disk.py", "-k", keywords)
     return _scripted(name, contents, minutes, script=("script/test-machines",), script_defaults=tests)
 
 
@@ -114,6 +114,13 @@ SUITES = (
     _emulated("apparmor", "the resource types under AppArmor", 33, "--apparmor"),
     _mirrored("machines", "the Mirrored Disk on two emulated machines", 25, f"not ({_MIRROR_FAULTS})"),
     _mirrored("mirror-faults", "failed disks and split brain of the Mirrored Disk", 25, _MIRROR_FAULTS),
+    _scripted(
+        "self-fencing",
+        "watchdogs, sysrq and pauses on two emulated machines",
+        12,
+        script=("script/test-machines",),
+        script_defaults=("tests/machines/test_self_fencing.py",),
+    ),
     _scripted("pythons", "unit tests and a failover on Python 3.11 to 3.14", 21, records_tests=False),
     _on_debian_13("distribution", "default", 15),
     _on_debian_13("distribution-system", "system", 40),

@@ -21,6 +21,7 @@ from clussvc.admin.handlers.operation import OperationHandler, start_method
 from clussvc.admin.handlers.package import PackageHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
+from clussvc.admin.handlers.self_fence import SelfFenceHandler
 from clussvc.admin.roles import Caller
 from clussvc.api.requests import DECLARED, StartType
 from clussvc.deployment.handler.api_object import DeploymentHandler
@@ -81,6 +82,7 @@ _OWN: Final[Mapping[str, type[Handler]]] = {
     "EventStream": EventStreamHandler,
     "Insight": InsightHandler,
     "Upkeep": UpkeepHandler,
+    "SelfFence": SelfFenceHandler,
     "HttpApi": HttpApiHandler,
     "Token": TokenHandler,
     "Nlb": NlbHandler,

@@ -52,6 +52,27 @@ def fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
                 )
 
 
+def self_fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
+    """Report the members that cannot self-fence although the cluster should, or that have lost a method."""
+    if not snapshot.config.self_fencing:
+        return
+    for node in snapshot.config.nodes.values():
+        if node.up and node.self_fence_detail and not node.self_fence_methods:
+            yield of_node(node.name)(
+                code="self-fencing-unavailable",
+                summary=f"{node.name} cannot self-fence",
+                cause=node.self_fence_detail,
+                next_step=advice("Fix that, and check the result:", "self-fence test"),
+            )
+        elif node.up and node.self_fence_lost:
+            yield of_node(node.name)(
+                code="self-fencing-reduced",
+                summary=f"{node.name} can no longer self-fence by {' or '.join(node.self_fence_lost)}",
+                cause=node.self_fence_detail,
+                next_step=advice("Fix that, or accept the remaining methods:", "self-fence enable"),
+            )
+
+
 def _describe_wait(config: Config, node: Node) -> str:
     wait = f"fencing begins after {patience_ms(config, node.id) / 1000:.0f} s without a heartbeat"
     return f"{wait}, and its groups wait for that" if node.up else wait

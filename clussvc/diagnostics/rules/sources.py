@@ -36,6 +36,7 @@ RULES: Final[tuple[Rule, ...]] = (
     lease_problems.unstable_quorum,
     node_problems.quorum_device_problems,
     fencing_problems.fencing_problems,
+    fencing_problems.self_fencing_problems,
     type_problems.unusable_types,
     group_problems.availability_problems,
     group_problems.suspension_problems,

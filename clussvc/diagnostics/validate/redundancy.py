@@ -10,6 +10,7 @@ from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.rules.node_problems import interface_problems
 from clussvc.diagnostics.snapshot import Answers, Probes, Snapshot
 from clussvc.membership.fence_levels import disabled_devices, fence_levels, order_questions
+from clussvc.membership.self_fencing import RESUME_ADVICE
 from clussvc.model.config import Config
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.settings import Timing
@@ -40,8 +41,23 @@ def fencing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     fenced = {config.node_name(device.node) for device in config.fence_devices.values()}
     if names := ", ".join(name for name, facts in reachable.items() if not facts["self_fence"] and name not in fenced):
         text = f"No fencing is configured for {names}, so a resource that fails to stop cannot be fenced"
-        remedy = "Set self_fence in the node configuration file, or create a fence device."
+        remedy = "Run 'cluster self-fence enable', or create a fence device."
         yield Subject("fencing", "node", names).warning("no-fencing", text, remedy)
+    yield from _resume_findings(config, reachable)
+
+
+def _resume_findings(config: Config, reachable: Answers) -> Iterator[Problem]:
+    """Report the virtual machines whose groups can fail over while they are only paused."""
+    exposed = [
+        node.name
+        for node in config.nodes.values()
+        if reachable.get(node.name, {}).get("virtual")
+        if not ((config.fencing_required or config.fencing_breaks_ties) and fence_levels(config, node.id))
+    ]
+    if exposed and len(config.nodes) > 1:
+        names = ", ".join(exposed)
+        text = f"If a hypervisor resumes {names} after a failover, groups run twice for a moment"
+        yield Subject("fencing", "node", names).warning("resume-overlap", text, RESUME_ADVICE)
 
 
 def quorum_findings(config: Config, probes: Probes) -> Iterator[Problem]:

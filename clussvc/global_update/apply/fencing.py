@@ -12,8 +12,10 @@ from clussvc.global_update.updates import (
     CreateFenceDevice,
     DeleteFenceDevice,
     RecordFencing,
+    ReportSelfFencing,
     ReportUnfencing,
     SetFenceDeviceProperties,
+    SetSelfFencing,
 )
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Node
@@ -143,6 +145,31 @@ def report_unfencing(config: Config, update: ReportUnfencing) -> Result:
     if node is None or not node.up or node.incarnation != update.incarnation:
         return Accepted(config=config)
     return Accepted(config=with_node(config, replace(node, unfence_failure=update.failure)))
+
+
+def set_self_fencing(config: Config, update: SetSelfFencing) -> Result:
+    """Store the setting. The nodes report their methods anew, so none of them counts as lost any more."""
+    nodes = {
+        node.id: replace(node, self_fence_methods=(), self_fence_lost=(), self_fence_detail="")
+        for node in config.nodes.values()
+    }
+    state = f"on, with the method {update.setting}" if update.setting else "off"
+    records = event_records(
+        "cluster.self-fencing", f"Self-fencing was turned {state}.", kind="cluster", subject=config.name
+    )
+    return Accepted(config=replace(config, self_fencing=update.setting, nodes=nodes), records=records)
+
+
+def report_self_fencing(config: Config, update: ReportSelfFencing) -> Result:
+    """Store a node's methods, unless the setting has changed since."""
+    node = config.nodes.get(update.node)
+    if node is None or update.setting != config.self_fencing:
+        return Accepted(config=config)
+    lost = {*node.self_fence_methods, *node.self_fence_lost}.difference(update.methods)
+    node = replace(
+        node, self_fence_methods=update.methods, self_fence_lost=tuple(sorted(lost)), self_fence_detail=update.detail
+    )
+    return Accepted(config=with_node(config, node))
 
 
 def _changed(

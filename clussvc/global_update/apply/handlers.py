@@ -83,6 +83,8 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.FencingFailed: nodes.fencing_failed,
     updates.CancelFencing: fencing.cancel_fencing,
     updates.ReportUnfencing: fencing.report_unfencing,
+    updates.SetSelfFencing: fencing.set_self_fencing,
+    updates.ReportSelfFencing: fencing.report_self_fencing,
     updates.ReportNodeFault: nodes.report_node_fault,
     updates.ClearQuarantine: nodes.clear_quarantine,
     updates.ReportInterruption: interruptions.report_interruption,

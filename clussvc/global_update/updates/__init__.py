@@ -38,8 +38,10 @@ from clussvc.global_update.updates.fencing import (
     DeleteFenceDevice,
     FenceStep,
     RecordFencing,
+    ReportSelfFencing,
     ReportUnfencing,
     SetFenceDeviceProperties,
+    SetSelfFencing,
 )
 from clussvc.global_update.updates.groups import (
     ClearFailures,
@@ -196,6 +198,8 @@ Update = (
     | FencingFailed
     | CancelFencing
     | ReportUnfencing
+    | SetSelfFencing
+    | ReportSelfFencing
     | ConfirmNodeDown
     | NodeSettled
     | ReportNodeFault

@@ -73,3 +73,22 @@ class ReportUnfencing:
     node: NodeId
     incarnation: int
     failure: str
+
+
+@tagged("SetSelfFencing")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetSelfFencing:
+    """Turn self-fencing on for all nodes, or off with an empty ``setting``."""
+
+    setting: str
+
+
+@tagged("ReportSelfFencing")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportSelfFencing:
+    """A node reports the methods that it has armed for a setting, and why it lacks others."""
+
+    node: NodeId
+    setting: str
+    methods: tuple[str, ...]
+    detail: str

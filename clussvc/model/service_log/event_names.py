@@ -41,6 +41,7 @@ HISTORY: Final = {
     "cluster.witness cluster.witness-open cluster.witness-closed": (
         "The witness was changed, or began or ceased to break ties."
     ),
+    "cluster.self-fencing": "Self-fencing was turned on or off.",
     "copies.forced": "A replica was promoted although it may lack commits.",
     "copies.in-step": "The set of replicas that are in sync changed.",
     "fence.created fence.deleted": "A fence device was created or deleted.",
@@ -144,6 +145,7 @@ LOCAL: Final = {
 
 LOG_ONLY: Final = {
     "fence.begins fence.done fence.failed fence.on": "The node runs a fence agent, and its result.",
+    "fence.methods": "The methods by which the node would fence itself have changed.",
     "fence.self fence.used": "The node fences itself, and the outcome of each method.",
     "quorum.forced": "The node was started with forced quorum.",
 }

@@ -103,6 +103,8 @@ class MonitorClient:
 
     With ``on_released``, a release does not depend on the monitor: one that is stuck meanwhile is killed early
     (:mod:`.release_watch`), and what a dead one has left is made harmless at once (:mod:`.leftovers`).
+
+    ``uses_sysrq`` returns whether the monitor self-fences by sysrq. It learns that with every command and lease.
     """
 
     def __init__(
@@ -113,7 +115,9 @@ class MonitorClient:
         *,
         hang_ms: int = 2_000,
         on_released: Callable[[ResourcesReleased], None] | None = None,
+        uses_sysrq: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._uses_sysrq = uses_sysrq
         self._on_released = on_released
         self._command = tuple(command)
         self._run_dir = run_dir.resolve()
@@ -166,6 +170,7 @@ class MonitorClient:
         """
         current = self._current
         if current is not None:
+            current.use_sysrq(self._uses_sysrq())
             current.send(command)
 
     def stop(self, timeout_ms: int) -> bool:
@@ -266,6 +271,10 @@ class _MonitorProcess:
         return MonitorDescriptors(
             pid=self.process.pid, connection=self._connection.fileno(), lease_memory=self._lease_memory
         )
+
+    def use_sysrq(self, is_armed: bool) -> None:
+        """Set whether the monitor self-fences by sysrq."""
+        self._shared_lease.uses_sysrq = is_armed
 
     def send(self, message: MonitorCommand | Ping) -> None:
         """Queue a message and wake the I/O thread. Most lease extensions only need a write to shared memory."""

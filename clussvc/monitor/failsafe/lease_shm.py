@@ -36,6 +36,7 @@ class SharedLease:
         self._lead = ctypes.c_int64.from_buffer(memory, 16)
         self._lead_is_for = ctypes.c_uint64.from_buffer(memory, 24)
         self._released = ctypes.c_int64.from_buffer(memory, 32)
+        self._sysrq = ctypes.c_bool.from_buffer(memory, 40)
 
     def write(self, gaps: int, until_ms: int) -> None:
         """Store the expiry (CLOCK_BOOTTIME) and the number of gaps so far (modulo 65536)."""
@@ -72,6 +73,15 @@ class SharedLease:
     @budget_ms.setter
     def budget_ms(self, value: int) -> None:
         self._budget.value = max(value, 0)
+
+    @property
+    def uses_sysrq(self) -> bool:
+        """Whether ``cluster self-fence`` has armed sysrq. Release 0.4.0 and older ignore this."""
+        return self._sysrq.value
+
+    @uses_sysrq.setter
+    def uses_sysrq(self, value: bool) -> None:
+        self._sysrq.value = value
 
 
 def make_lease_memory() -> int:

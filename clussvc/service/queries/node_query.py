@@ -9,6 +9,7 @@
   release    the release that ``runs``, and the one that is ``installed``
   keys       see :mod:`clussvc.service.pki.key_rotation`
   restart    see :mod:`clussvc.service.hot_restart`
+  self-fence see :mod:`clussvc.service.self_fencing.manager`
   patch      see :mod:`clussvc.patching.node.jobs`
   samples    see :mod:`clussvc.service.workers.sampler`
   figures    see :mod:`clussvc.service.queries.figures`
@@ -44,6 +45,7 @@ import os
 import threading
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import codec
@@ -65,6 +67,7 @@ from clussvc.deployment.handler.node_queries import (
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.eventlog.reading import read_log
+from clussvc.fencing.armed_record import read_armed
 from clussvc.groups.providers import readiness_values
 from clussvc.linux import archives
 from clussvc.linux.net.link_timers import link_timer_facts
@@ -239,7 +242,7 @@ class NodeQueries:
             **link_timer_facts(self._node_config.addresses),
             "disks": {each: reports_reservations(each, multipath=multipath) for each in disks},
             "lost_paths": self._lost_paths(),
-            "self_fence": bool(self._node_config.self_fence),
+            "self_fence": bool(self._self_fence_entries()),
             "shortcomings": self._access.shortcomings(),
             "worst_stall_ms": self._access.view().worst_stall_ms,
             "mute_devices": self._unresponsive_devices() if question.get("devices") else {},
@@ -249,7 +252,11 @@ class NodeQueries:
         from clussvc.setup.host_check import check_node
 
         config = self._access.config()
-        return check_node(config, config.nodes[self._access.node_id()], self._node_config, self._access.call_hook)
+        file = replace(self._node_config, self_fence=self._self_fence_entries())
+        return check_node(config, config.nodes[self._access.node_id()], file, self._access.call_hook)
+
+    def _self_fence_entries(self) -> tuple[str, ...]:
+        return self._node_config.self_fence or read_armed(self._node_config.run).entries
 
     def _firewall(self, question: Payload) -> Payload:
         from clussvc.setup.host_check import check_group_ports

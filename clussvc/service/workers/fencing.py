@@ -1,4 +1,4 @@
-"""Fencing (STONITH) in the service: self-fencing, the watchdog, and the fence agents run against other nodes."""
+"""Fencing (STONITH) in the service: the fence agents run against other nodes."""
 
 from __future__ import annotations
 
@@ -11,31 +11,24 @@ import structlog
 
 from clussvc.core.events import FenceFinished, UnfenceFinished
 from clussvc.fencing import agents
-from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods, problem_of
-from clussvc.fencing.watchdog import Watchdog, WatchdogClock, WatchdogFeeder
 from clussvc.global_update.updates import FenceStep, RecordFencing
 from clussvc.membership.fencing import REASON_LENGTH_MAX, FenceOrder, agent_parameters, level_name
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.settings import Timing
 from clussvc.model.states import ResourceState
 
 POLL_INTERVAL_S = 0.05
-SELF_FENCE_RETRY_S = 5.0
-"""Minimum interval between self-fencing attempts, in case the machine survives the first one."""
 _UNFENCED = "the node has unfenced itself"
 
 log = structlog.get_logger()
 
 
 class FencingManager:
-    """Performs the fencing actions of one node."""
+    """Runs the fence devices on one node."""
 
     def __init__(
         self,
-        entries: tuple[str, ...],
-        clock: WatchdogClock,
         on_finished: Callable[[FenceFinished | UnfenceFinished], None],
         silence: Callable[[NodeId], tuple[int | None, int]],
         *,
@@ -43,18 +36,13 @@ class FencingManager:
         record: Callable[[RecordFencing], None],
         defect: Callable[[FenceDevice], str] = lambda _device: "",
     ) -> None:
-        """``entries`` is ``self_fence`` from the node configuration file. ``on_finished`` receives the results of fence
-        orders.
+        """``on_finished`` receives the results of fence orders.
 
         ``silence`` returns how many milliseconds a node has been unreachable (None if it was never reachable), and
         after how many it has certainly stopped its resources. ``holds_quorum`` is checked immediately before a device
         powers off, and ``record`` receives every power action. ``defect`` returns why a device must not be run. The
         callbacks are called from any thread.
-
-        Raises ClusterError(``self-fence-bad``).
         """
-        self._means = parse_methods(entries)
-        self._clock = clock
         self._on_result = on_finished
         self._silence = silence
         self._holds_quorum = holds_quorum
@@ -63,104 +51,6 @@ class FencingManager:
         self._defect = defect
         self._known: dict[str, agents.AgentMetadata] = {}
         """The metadata of each agent that has provided it."""
-        self._feeder: WatchdogFeeder | None = None
-        self._watchdog: tuple[SelfFenceMethod, int] | None = None
-        """The armed watchdog and its timeout in seconds, if its driver is reliable."""
-        self._lock = threading.Lock()
-        self._used_s: float | None = None
-
-    def open(self, timing: Timing) -> tuple[str, ...]:
-        """Check every self-fencing method and arm the watchdog. Returns one sentence per problem, with its
-        consequence.
-        """
-        found = []
-        for means in self._means:
-            problem = self._arm(means) if means.kind == "watchdog" else problem_of(means)
-            if problem:
-                found.append(f"self-fencing by {means} is not reliable: {problem}")
-            else:
-                log.info("fence.ready", means=str(means))
-        if not self._means:
-            log.info("fence.none", because="self_fence is not set in the node configuration file")
-        return (*found, *self.timing_problems(timing))
-
-    def _arm(self, means: SelfFenceMethod) -> str:
-        try:
-            watchdog = Watchdog(means.device, timeout_s=means.timeout_s)
-        except ClusterError as error:
-            return error.message
-        self._feeder = WatchdogFeeder(watchdog, self._clock)
-        self._feeder.start()
-        log.info("fence.watchdog", device=str(means.device), identity=watchdog.identity, timeout_s=watchdog.timeout_s)
-        if not watchdog.can_be_stopped:
-            return (
-                "its driver cannot be stopped (nowayout), so the machine is reset after every stop of this service "
-                "unless the service is started again in time; load the driver without nowayout"
-            )
-        if not watchdog.supports_magic_close:
-            return (
-                "its driver stops it when the service dies (no magic close), so it only protects against a hung "
-                "service; use another watchdog, such as softdog"
-            )
-        self._watchdog = means, watchdog.timeout_s
-        return ""
-
-    def timing_problems(self, timing: Timing) -> tuple[str, ...]:
-        """Return a sentence if the watchdog would fire too late for this timing."""
-        if self._watchdog is None:
-            return ()
-        means, timeout_s = self._watchdog
-        beyond_ms = timing.lease_ms + timeout_s * 1_000 - timing.down_after_ms()
-        if beyond_ms <= 0:
-            return ()
-        return (
-            f"self-fencing by {means} is not reliable: "
-            f"it fires {timeout_s} s after the service and its monitors stall, but the other nodes take over "
-            f"after {timing.down_after_ms()} ms, so resources may run twice for up to {beyond_ms} ms; give the "
-            "watchdog a shorter timeout, choose a slower timing profile, or use fence devices with FencingRequired=1",
-        )
-
-    def feed_watchdog(self, until_ms: int) -> None:
-        """Allow the watchdog to be fed until ``until_ms``, because the core is alive."""
-        if self._feeder is not None:
-            self._feeder.feed_until(until_ms)
-
-    def stop(self, *, disarm: bool) -> None:
-        """Stop feeding the watchdog. Pass ``disarm`` only if no resource can be running any more."""
-        if self._feeder is None:
-            return
-        left_s = self._feeder.stop(disarm=disarm)
-        self._feeder = None
-        if left_s:
-            log.critical(
-                "fence.watchdog-runs",
-                because=f"its driver cannot be stopped (nowayout); it resets this machine in {left_s} s",
-                remedy="before then, start the service again or another program that feeds the watchdog",
-            )
-
-    # --- Self-fencing -------------------------------------------------------------------------------------------------
-
-    def fence_self(self, reason: str) -> None:
-        """Fence this machine by all configured methods, or log a critical error if there is none. Does not block."""
-        if not self._means:
-            log.critical("fence.not-configured", because=reason, remedy="set self_fence in the node configuration file")
-            return
-        with self._lock:
-            now_s = time.monotonic()
-            if self._used_s is not None and now_s - self._used_s < SELF_FENCE_RETRY_S:
-                return
-            self._used_s = now_s
-        log.critical("fence.self", because=reason, means=[str(means) for means in self._means])
-        threading.Thread(target=self._run_self_fence, name="fence-self", daemon=True).start()
-
-    def _run_self_fence(self) -> None:
-        fence_self(
-            self._means,
-            expire_watchdog=lambda: self._feeder.expire() if self._feeder is not None else None,
-            report=lambda means, outcome: log.critical("fence.used", means=means, outcome=outcome),
-        )
-
-    # --- Fencing other nodes ------------------------------------------------------------------------------------------
 
     def fence_node(self, order: FenceOrder, node: str) -> None:
         """Execute a fence order in the background. The result is reported later."""

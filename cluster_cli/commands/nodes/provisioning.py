@@ -11,6 +11,7 @@ from clussvc.admin.client import certificate_folder
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
 from clussvc.global_update.checks.names import check_name
+from clussvc.membership.self_fencing import advice_for_new_cluster
 from clussvc.model.problems import Level
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate
@@ -70,6 +71,8 @@ def create(
         session.note(
             f"Two nodes need a witness to tolerate the loss of one: cluster quorum set-witness PATH --cluster {name}"
         )
+    for line in advice_for_new_cluster(is_virtual=found.is_virtual):
+        session.note(line)
     return _join(session, found, dict(others))
 
 

@@ -42,7 +42,7 @@ _IRRELEVANT_PROPERTIES: Final = (
 )
 _UNVERIFIABLE: Final = frozenset({"fence_kdump", "fence_ovh", "fence_rcd_serial"})
 _ONE_MACHINE: Final = re.compile(r"fence_(ipmilan|ipmilanplus|idrac|imm|ilo[2-5]?(_ssh)?|redfish|amt|amt_ws|rsa|rsb)")
-_SELF_FENCE: Final = "set a watchdog as self_fence in each node's configuration file"
+_SELF_FENCE: Final = "run 'cluster self-fence enable' once SBD has released the watchdog"
 
 
 def translate_fencing(cib: Cib, plan: ImportPlan) -> None:

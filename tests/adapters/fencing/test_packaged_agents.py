@@ -53,7 +53,7 @@ class WithAgents(FakeAccess):
         super().__init__()
         self.validates = True
         self._fences = FencingManager(
-            (), None, lambda ended: None, lambda node: (None, 0), holds_quorum=lambda: True, record=print
+            lambda ended: None, lambda node: (None, 0), holds_quorum=lambda: True, record=print
         )
 
     def fence_agent(self, agent):

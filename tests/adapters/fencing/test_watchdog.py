@@ -35,12 +35,12 @@ feeder.start()
 SERVICE = """
 import sys
 from clussvc.model.settings import PROFILES
-from clussvc.service.workers.fencing import FencingManager
+from clussvc.service.self_fencing.file_methods import FileMethods
 class Clock:
     def now_ms(self):
         return 0
 methods = (f"watchdog:{sys.argv[1]}:{sys.argv[2]}",)
-fences = FencingManager(methods, Clock(), print, print, holds_quorum=bool, record=print)
+fences = FileMethods(methods, Clock())
 print(*fences.open(PROFILES["wan"]), sep="\\n", flush=True)
 """
 

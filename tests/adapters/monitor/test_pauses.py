@@ -9,6 +9,7 @@ import pytest
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired
 from clussvc.model.states import ResourceState
+from clussvc.monitor.failsafe.fence_record import last_self_fence
 from tests.adapters.monitor.test_self_fence import fenced_by
 from tests.adapters.resources.conftest import Driver, spec, wait_until
 
@@ -65,13 +66,13 @@ def release(tmp_path):
     [[(-100, BUDGET_MS - 5)], [(-100, BUDGET_MS + 50)], [(100, BUDGET_MS + 50)], [(-100, 700), (800, BUDGET_MS)]],
     ids=["ends just within the budget", "outlasts it", "begins during the release", "repeated"],
 )
-def test_a_pause_does_not_fence(release, pauses):
+def test_a_pause_does_not_fence(release, pauses, tmp_path):
     release.begin(work_ms=400)
     for begin_ms, end_ms in pauses:
         release.freeze(begin_ms, end_ms)
 
     assert release.driver.wait(DeadmanFired).left == ()
-    assert not release.mark.exists()
+    assert last_self_fence(tmp_path) is None
 
 
 def test_a_stuck_release_is_fenced_after_a_pause(release):

@@ -53,7 +53,7 @@ def device(folder: Path, *actions: str, automatic: int = 0, state: int = 2, **va
 
 
 def fences(silence=lambda node: (None, 0), holds_quorum=lambda: True, record=lambda note: None) -> FencingManager:
-    return FencingManager((), None, lambda ended: None, silence, holds_quorum=holds_quorum, record=record)
+    return FencingManager(lambda ended: None, silence, holds_quorum=holds_quorum, record=record)
 
 
 def done(folder: Path) -> list[str]:
@@ -206,7 +206,7 @@ def test_only_usable_fabric_devices_are_unfenced(
 ) -> None:
     results = []
     manager = FencingManager(
-        (), None, results.append, None, holds_quorum=lambda: True, record=lambda _: None, defect=lambda _: defect
+        results.append, None, holds_quorum=lambda: True, record=lambda _: None, defect=lambda _: defect
     )
     manager.unfence([device(tmp_path, "off", "status", automatic=automatic, state=state)], "NODE2")
     wait_until(lambda: results)

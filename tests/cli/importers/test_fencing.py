@@ -55,10 +55,10 @@ def test_a_level_is_never_created_in_part(other):
         ("primitive f stonith:fence_apc pcmk_host_list=OTHER", "known node", 0),
         ("primitive f stonith:fence_apc pcmk_reboot_action=metadata", "does not power", 0),
         ("primitive f stonith:fence_brocade meta provides=unfencing", "unfenced", 0),
-        ("primitive f stonith:external/sbd", "self_fence", 0),
+        ("primitive f stonith:external/sbd", "self-fence enable", 0),
         ("primitive f stonith:external/ipmi", "fence-agents", 0),
         ("primitive f stonith:fence_apc pcmk_status_action=list meta new=1", "pcmk_status_action, new", 3),
-        ("property stonith-watchdog-timeout=-1", "self_fence", 0),
+        ("property stonith-watchdog-timeout=-1", "self-fence enable", 0),
         ("property priority-fencing-delay=15", "quorum decides", 0),
     ],
 )

@@ -168,6 +168,10 @@ nlb start FARM
 nlb status
 nlb diagnose FARM
 nlb delete FARM
+self-fence status
+self-fence test
+self-fence enable --method sysrq
+self-fence disable
 api enable
 api status
 token create ci --role operator

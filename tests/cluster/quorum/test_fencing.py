@@ -173,7 +173,7 @@ def test_a_node_reports_a_watchdog_that_it_cannot_open(cluster: Cluster) -> None
     """The node list shows the warning, and the service runs anyway."""
     third = cluster.lab[3]
     written = third.config.read_text()
-    third.config.write_text(written.replace("self_fence = []", 'self_fence = ["watchdog:/dev/no-watchdog", "sysrq"]'))
+    third.config.write_text(written.replace("self_fence = []", 'self_fence = ["watchdog:/dev/no-watchdog"]'))
     assert third.config.read_text() != written
     try:
         third.stop_service()

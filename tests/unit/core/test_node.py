@@ -100,7 +100,7 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.reports import bad_argument
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
-from clussvc.service.cleanup_pauses import CleanupPauses
+from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 GROUP, APP, OWN = GroupId("cluster-group"), ResourceId("app"), ResourceId("own")

@@ -178,7 +178,7 @@ def watchdog_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
             f"Unless other software depends on it, run: systemctl disable {daemons[0]}, and reboot the drained node."
         )
     else:
-        hint = "" if needs.watchdog or needs.fenced else 'To use it, set self_fence = "watchdog" in node.toml.'
+        hint = "" if needs.watchdog or needs.fenced else "To use it, run: cluster self-fence enable"
         yield fencing.passed("watchdog", f"The watchdog {device} is present.", hint)
         return
     if needs.fenced and not needs.watchdog:

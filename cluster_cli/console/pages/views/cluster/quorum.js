@@ -10,6 +10,7 @@ import { fencingCard } from "./fencing.js";
 import { nodesOf } from "./node-actions.js";
 import { analysis, entry, problemsWhere, reasons, stateBadges, unknownCard } from "./parts.js";
 import { MODES, changeMode, changeWitness, modeOf } from "./quorum-forms.js";
+import { selfFencingCard } from "./self-fencing.js";
 
 const isRelevant = ({ code }) => /quorum|fenc|unreachable|not-a-member/.test(code);
 
@@ -135,17 +136,19 @@ export function quorum(state) {
   const draw = () =>
     patch(top, header(state.health, details), figures(state, details), problemsWhere(state.health, isRelevant));
   const tolerance = analysis(state, () => toleranceCard(state));
+  const selfFencing = analysis(state, selfFencingCard);
   const votes = analysis(state, async () => {
     details = await query("Cluster", "quorum");
     draw();
     return votesCard(details, state);
   });
   return {
-    content: [top, columns(votes.element, tolerance.element), devices],
+    content: [top, columns(votes.element, tolerance.element), devices, selfFencing.element],
     draw,
     async refresh() {
       votes.refresh();
       tolerance.refresh();
+      selfFencing.refresh();
       if (!state.error) await show(devices, () => fencing(state), patch);
     },
   };

@@ -1,0 +1,45 @@
+"""Rules of self-fencing for the whole cluster: its settings, and the timeout of its watchdogs."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Final
+
+from clussvc.model.config import Config
+
+SELF_FENCING_LEVEL: Final = 4
+SELF_FENCING_TOPIC: Final = "self-fence"
+
+METHODS_OF_SETTING: Final[Mapping[str, tuple[str, ...]]] = {
+    "auto": ("sysrq", "watchdog"),
+    "sysrq": ("sysrq",),
+    "watchdog": ("watchdog",),
+}
+"""A node uses those of the methods that work on it, and needs one."""
+
+WATCHDOG_S_MIN: Final = 15
+"""Time for the service to restart, in place or after a crash."""
+WATCHDOG_S_MAX: Final = 600
+AUTOMATIC_WAIT_S: Final = 10
+"""Allowed for groups whose wait is measured, so that the timeout does not follow every measurement."""
+FEED_MARGIN_S: Final = 2
+"""For the time between the last feed and a pause, and between its end and the next feed."""
+
+RESUME_ADVICE: Final = "Give each node a fence device for its hypervisor, and run: cluster config set FencingRequired=1"
+
+
+def watchdog_timeout_s(config: Config) -> int:
+    """Return a timeout that outlasts every pause after which a node would keep a group."""
+    delays_s = [group.failover_delay_s for group in config.groups.values()]
+    wait_s = max([AUTOMATIC_WAIT_S, *delays_s])
+    timeout_s = math.ceil(config.timing.down_after_ms() / 1000) + wait_s + FEED_MARGIN_S
+    return min(max(timeout_s, WATCHDOG_S_MIN), WATCHDOG_S_MAX)
+
+
+def advice_for_new_cluster(*, is_virtual: bool) -> list[str]:
+    """Return what ``create`` recommends about fencing."""
+    lines = ["Once the nodes are up, let one that cannot stop its resources reset itself: cluster self-fence enable"]
+    if is_virtual:
+        lines.append(f"A virtual machine that resumes after a failover runs its groups for a moment. {RESUME_ADVICE}")
+    return lines
