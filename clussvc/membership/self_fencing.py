@@ -26,8 +26,6 @@ AUTOMATIC_WAIT_S: Final = 10
 FEED_MARGIN_S: Final = 2
 """For the time between the last feed and a pause, and between its end and the next feed."""
 
-RESUME_ADVICE: Final = "Give each node a fence device for its hypervisor, and run: cluster config set FencingRequired=1"
-
 
 def watchdog_timeout_s(config: Config) -> int:
     """Return a timeout that outlasts every pause after which a node would keep a group."""
@@ -35,11 +33,3 @@ def watchdog_timeout_s(config: Config) -> int:
     wait_s = max([AUTOMATIC_WAIT_S, *delays_s])
     timeout_s = math.ceil(config.timing.down_after_ms() / 1000) + wait_s + FEED_MARGIN_S
     return min(max(timeout_s, WATCHDOG_S_MIN), WATCHDOG_S_MAX)
-
-
-def advice_for_new_cluster(*, is_virtual: bool) -> list[str]:
-    """Return what ``create`` recommends about fencing."""
-    lines = ["Once the nodes are up, let one that cannot stop its resources reset itself: cluster self-fence enable"]
-    if is_virtual:
-        lines.append(f"A virtual machine that resumes after a failover runs its groups for a moment. {RESUME_ADVICE}")
-    return lines

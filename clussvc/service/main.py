@@ -381,8 +381,8 @@ def _node_config(
 
 
 def _create(options: argparse.Namespace) -> int:
+    from clussvc.diagnostics.validate.fencing_advice import advice_for_new_cluster
     from clussvc.linux.host.hypervisor import is_virtual
-    from clussvc.membership.self_fencing import advice_for_new_cluster
     from clussvc.quorum.devices.discovery import examine
     from clussvc.setup.bootstrap import create_cluster, new_cluster_id
     from clussvc.setup.local_addresses import check_local_addresses, loopback_note

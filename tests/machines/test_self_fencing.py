@@ -6,11 +6,12 @@ The tests build on each other. A machine that resets itself stays off.
 import os
 import shlex
 import signal
+import subprocess
+import sys
 import time
 
 import pytest
 
-from cluster_cli.lab.cluster import run_cli
 from tests.machines.forming import query, wait_nodes_up, wait_witness_open
 from tests.machines.pair import wait_for
 
@@ -31,7 +32,8 @@ SHARING = (
 
 
 def cluster(machine, words, *, succeeds=True):
-    done = run_cli(machine.admin_socket, shlex.split(words))
+    command = [sys.executable, "-m", "cluster_cli", *shlex.split(words), "--socket", str(machine.admin_socket)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert succeeds in (None, done.returncode == 0), done.stdout + done.stderr
     return done.stdout + done.stderr
 
@@ -79,8 +81,8 @@ def test_one_command_arms_all_nodes_and_the_timeout_follows_the_timing(pair):
     first, second = pair.machines
     for machine in pair.machines:
         machine.check("cat >/srv/app.py", stdin=SCRIPT)
-    cluster(first, "group APP /create")
-    cluster(first, 'resource APP /create /group:APP /type:"Generic Script" /priv ScriptFilepath=/srv/app.py')
+    cluster(first, "group create APP")
+    cluster(first, 'resource create APP --group APP --type "Generic Script" ScriptFilepath=/srv/app.py')
     cluster(first, "group start APP")
 
     print(cluster(first, "self-fence enable"))

@@ -9,8 +9,8 @@ from clussvc.diagnostics.resilience import consequences, losses_of
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.rules.node_problems import interface_problems
 from clussvc.diagnostics.snapshot import Answers, Probes, Snapshot
+from clussvc.diagnostics.validate.fencing_advice import RESUME_ADVICE
 from clussvc.membership.fence_levels import disabled_devices, fence_levels, order_questions
-from clussvc.membership.self_fencing import RESUME_ADVICE
 from clussvc.model.config import Config
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.settings import Timing

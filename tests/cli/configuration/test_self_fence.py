@@ -35,7 +35,7 @@ def test_neither_a_file_nor_an_undo_arms_it(cluster):
     shown(cluster, "config set Description=changed")
     shown(cluster, "self-fence disable")
 
-    shown(cluster, "config undo last")
+    shown(cluster, "config undo last", 1)
     shown(cluster, f"config apply {exported}")
 
     assert not cluster.access.config().self_fencing

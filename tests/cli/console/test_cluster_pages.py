@@ -199,6 +199,15 @@ def test_the_witness_and_the_quorum_mode_are_changed(console, page):
 
 
 @pytest.mark.usefixtures("agents")
+def test_self_fencing_is_turned_on_and_off(console, page):
+    open_page(page, "Quorum and fencing")
+    for word, setting in (("on", "auto"), ("off", "")):
+        press(page, f"Turn {word} self-fencing")
+        confirm(page, f"Turn {word} self-fencing")
+        expect_text(page, f"Self-fencing is {word}")
+        assert console.access.config().self_fencing == setting
+
+
 def test_a_fence_device_is_created_edited_tested_used_and_deleted(console, page):
     open_page(page, "Quorum and fencing")
     press(page, "Add fence device")
