@@ -212,7 +212,15 @@ def test_a_slow_turn_makes_the_writer_yield(took_ms: int, gives_way: bool) -> No
         clock.now_ms.return_value = took_ms
         return []
 
-    core = SimpleNamespace(index=0, config=CONFIG, quorum_until_ms=0, view=lambda _: VIEW, handle=handle)
+    core = SimpleNamespace(
+        index=0,
+        config=CONFIG,
+        has_fence_deadline=False,
+        discount_pause=lambda _: None,
+        quorum_until_ms=0,
+        view=lambda _: VIEW,
+        handle=handle,
+    )
     with mock.patch.object(runtime, "HistoryWriter") as writer:
         loop = Runtime(
             core=core, inbox=Inbox(), clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple
@@ -231,7 +239,16 @@ def test_the_core_gets_turns_between_the_records_of_a_long_entry() -> None:
         happened.append("turn")
         return [StopService(reason="enough")] if happened.count("turn") == 6 else []
 
-    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=0, quorum_until_ms=0, view=lambda _: VIEW, handle=handle)
+    core = SimpleNamespace(
+        index=0,
+        config=CONFIG,
+        deadline_ms=0,
+        has_fence_deadline=False,
+        discount_pause=lambda _: None,
+        quorum_until_ms=0,
+        view=lambda _: VIEW,
+        handle=handle,
+    )
     loop = Runtime(
         core=core,
         inbox=inbox,
@@ -262,7 +279,15 @@ def test_the_history_has_the_events_of_a_configuration_that_is_visible(monkeypat
         wait_until(lambda: reads[0].done() or loop._applied._waiters, "the reader has finished or is blocked")
         return []
 
-    core = SimpleNamespace(index=0, config=CONFIG, quorum_until_ms=0, view=lambda _: VIEW, handle=handle)
+    core = SimpleNamespace(
+        index=0,
+        config=CONFIG,
+        has_fence_deadline=False,
+        discount_pause=lambda _: None,
+        quorum_until_ms=0,
+        view=lambda _: VIEW,
+        handle=handle,
+    )
     loop = Runtime(
         core=core, inbox=Inbox(), clock=runtime.SystemClock(), store=store, log_record=print, take_heartbeats=tuple
     )
@@ -286,7 +311,16 @@ def test_queued_commands_share_a_turn_for_a_limited_time() -> None:
             clock.now_ms.return_value += 1
         return [StopService(reason="enough")] if len(merged) == count else []
 
-    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=0, quorum_until_ms=0, view=lambda _: VIEW, handle=handle)
+    core = SimpleNamespace(
+        index=0,
+        config=CONFIG,
+        deadline_ms=0,
+        has_fence_deadline=False,
+        discount_pause=lambda _: None,
+        quorum_until_ms=0,
+        view=lambda _: VIEW,
+        handle=handle,
+    )
     loop = Runtime(core=core, inbox=inbox, clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple)
     loop.register_handlers({})
     for number in range(count):
@@ -304,7 +338,15 @@ def test_the_view_is_built_only_for_a_reader_and_shows_the_last_turn() -> None:
         built.append(now_ms)
         return SimpleNamespace(node=NodeId(1), note="", at_ms=now_ms)
 
-    core = SimpleNamespace(index=0, config=CONFIG, quorum_until_ms=250, view=view, handle=lambda *_, **__: [])
+    core = SimpleNamespace(
+        index=0,
+        config=CONFIG,
+        has_fence_deadline=False,
+        discount_pause=lambda _: None,
+        quorum_until_ms=250,
+        view=view,
+        handle=lambda *_, **__: [],
+    )
     with mock.patch.object(runtime, "HistoryWriter"):
         loop = Runtime(
             core=core, inbox=Inbox(), clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple
@@ -359,7 +401,15 @@ def burst_turns(arrivals: list[tuple[int, object]], deadline_ms: int = 1_000) ->
         turns.append((now_ms, type(event).__name__, tick_follows))
         return []
 
-    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=deadline_ms, quorum_until_ms=0, has_open_commands=False)
+    core = SimpleNamespace(
+        index=0,
+        config=CONFIG,
+        deadline_ms=deadline_ms,
+        has_fence_deadline=False,
+        discount_pause=lambda _: None,
+        quorum_until_ms=0,
+        has_open_commands=False,
+    )
     core.view, core.handle = lambda _: VIEW, handle
     inbox = SimpleNamespace(take=take)
     with mock.patch.object(runtime, "HistoryWriter"), mock.patch.object(runtime, "GcScheduler"):
