@@ -106,6 +106,7 @@ nav:
           - how-to/two-sites.md
           - how-to/fencing.md
           - how-to/timing-profiles.md
+          - how-to/recovery-times.md
       - Networks and clouds:
           - how-to/networks.md
           - how-to/dns-names.md
@@ -191,6 +192,7 @@ nav:
           - decisions/timing-profiles.md
           - decisions/partial-faults.md
           - decisions/suspension.md
+          - decisions/waiting.md
           - decisions/fencing.md
           - decisions/replicated-log.md
           - decisions/tie-breakers.md

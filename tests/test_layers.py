@@ -25,7 +25,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resource_manager", "global_update", "nlb", "groups", "core", "diagnostics",
-        "constraints", "api", "operations", "compat",
+        "constraints", "api", "operations", "compat", "recovery",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -69,15 +69,17 @@ MAY_IMPORT = {
         "quorum",
         "global_update",
         "resource_manager",
+        "recovery",
     },  # It counts votes, proposes updates, and reads types.
-    "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
+    "quorum": {"membership", "global_update", "recovery"},  # Leases and tie-breakers need the heartbeat table.
     "resource_manager": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
     "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.
     "compat": {"resource_manager", "nlb", "global_update", "membership"},  # Old levels validate with their rules.
     "constraints": {"resource_manager"},
+    "recovery": {"resource_manager", "constraints", "global_update", "membership", "quorum"},
     "global_update": {"membership", "quorum", "resource_manager", "nlb", "constraints"},  # apply uses their rules.
-    "groups": {"membership", "quorum", "resource_manager", "global_update", "nlb", "constraints"},
-    "core": {"membership", "quorum", "resource_manager", "global_update", "groups"},
+    "groups": {"membership", "quorum", "resource_manager", "global_update", "nlb", "constraints", "recovery"},
+    "core": {"membership", "quorum", "resource_manager", "global_update", "groups", "recovery"},
     "diagnostics": {
         "quorum",
         "operations",
@@ -87,6 +89,7 @@ MAY_IMPORT = {
         "groups",
         "nlb",
         "constraints",
+        "recovery",
         "api",
     },
     "api": {"groups", "diagnostics"},  # Their dataclasses declare some results.

@@ -8,9 +8,10 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from clussvc.compat.win32 import Win32
-from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
+from clussvc.global_update.updates import Batch, RecordFencing, Update
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
-from clussvc.membership.fencing import level_name
+from clussvc.membership.fencing import fenced_update, level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Flag, Listed, Message, Suggestion
@@ -237,6 +238,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         if refusal is not None:
             failures.append(f"{name}: not tried, because this node could not confirm its quorum")
             break
+        ordered_ms = monotonic_ms()
         try:
             access.fence_level(
                 [replace(each, timeout_ms=min(each.timeout_ms, MANUAL_TIMEOUT_MS)) for each in level], reason
@@ -244,11 +246,12 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         except ClusterError as error:
             failures.append(f"{name}: {error.message}")
             continue
+        duration_ms = monotonic_ms() - ordered_ms
         if node.up and not _stops_or_restarts(access, config, node):
             failures.append(f"{name}: it reported {node.name} as off, but {node.name} still sends heartbeats")
             continue
         because = f"fence device {name} powered it off at an administrator's request"
-        down = NodeFenced(node=node.id, incarnation=node.incarnation, because=because)
+        down = fenced_update(config, node, because, duration_ms)
         return Fenced(node=node.name, level=name, update=down)
     failures += [f"{each.name}: it is disabled (Enabled=0)" for each in disabled_devices(config, node.id)]
     message = Message(

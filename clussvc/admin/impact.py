@@ -11,6 +11,7 @@ from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid, ready_target
 from clussvc.compat.details import is_step_of
+from clussvc.diagnostics.prediction import Loss
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
@@ -84,6 +85,10 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
         what_if = _without_group(hidden, what_if)
     if not what_if.holds:
         return what_if
+    if isinstance(hypothesis, NodeDies):
+        what_if = replace(what_if, outages=Loss(config, [hypothesis.node], now_ms).outages())
+    elif isinstance(hypothesis, NodesDie) and not hypothesis.is_network:
+        what_if = replace(what_if, outages=Loss(config, hypothesis.nodes, now_ms).outages())
     after = projection.config
     arrivals = {
         group: node

@@ -39,6 +39,11 @@ def version() -> Version:
 
 
 @OBJECT.change(Role.ADMINISTRATOR)
+def adopt_defaults() -> None:
+    """Give the groups from before an upgrade the defaults of new ones. Values that were set stay."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
 def upgrade() -> None:
     """Raise the functional level to the highest that this release supports. Every node must be up and run such a
     release. Nodes of older releases can no longer join afterwards.

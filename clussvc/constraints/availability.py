@@ -7,7 +7,7 @@ from enum import IntEnum, unique
 
 from clussvc.constraints.conditions import unmet_condition
 from clussvc.constraints.dependencies import dependents, instances_or_self, is_wanted, named
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import MEASURED_DELAY, Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
 from clussvc.resource_manager.dependency import disabled_resources, is_optional
@@ -86,7 +86,8 @@ def availability(config: Config, group: Group) -> Availability:
 
 def _owner_is_expected(config: Config, group: Group) -> bool:
     owner = config.nodes.get(group.owner) if group.owner is not None else None
-    return owner is not None and (owner.up or (group.awaits_owner and group.failover_delay_s != 0))
+    delay = group.measured_wait_ms if group.failover_delay_s == MEASURED_DELAY else group.failover_delay_s
+    return owner is not None and (owner.up or (group.awaits_owner and delay != 0))
 
 
 def _is_failing(resource: Resource, node: NodeId | None) -> bool:

@@ -22,14 +22,17 @@ from clussvc.groups.planning.replanning import ReplanTrigger
 from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
-from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, fencing_delay_ms, still_fenced_nodes
+from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes
 from clussvc.membership.rate_limit import RateLimiter
+from clussvc.membership.regroup import end_waits
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.states import NodePhase
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker
 from clussvc.quorum.virtual_voter import is_virtual_voter
+from clussvc.recovery.fencing import fencing_delay_ms
 
 MEMBER_CHANGE_PAUSE_MS = 500
 """Pause between attempts to add or remove a log member. A node that has just started may not be connected yet."""
@@ -141,12 +144,12 @@ class CoordinatorRole:
             now_ms=now_ms,
             wall_ms=context.wall_ms,
             plan_due=self._replanning.due(config, unavailable, now_ms),
-            fenced=(*fenced, *declare_waiting_down(config, blocked)),
+            fenced=(*fenced, *declare_waiting_down(config, blocked), *end_waits(config, context.table)),
             unfit=unavailable,
             excluded=self._health.links.excluded,
             unstarted=self._start_timeouts.overdue(config, now_ms),
             uptime=self.uptime,
-            down_ms=self._down_timers.down_ms(now_ms),
+            down_ms=self._down_timers.down_ms(config, context.table, context.node, now_ms),
             holds_elapsed=self._maintenance.elapsed(now_ms),
         )
 
@@ -154,7 +157,8 @@ class CoordinatorRole:
         """Return the nodes that decide whether a silent node is down, and the silent nodes that are spared for now."""
         context, quorum = self._context, self._quorum.failure_quorum()
         spared = self._stall_grace.spared(config.nodes, context.table, context.timing, context.now_ms)
-        if config.fence_devices:
+        if config.fence_devices and config.level < STARTS_LEVEL:
+            # A coordinator of an earlier release would fence a node that is down although its groups wait.
             late = context.table.unheard(context.timing.lease_ms // 2, context.now_ms)
             spared = spared.union(each for each in late if self._delays_fencing(config, each))
         return replace(quorum, spared=spared) if spared else quorum

@@ -54,6 +54,7 @@ GROUPS: Final = {
     "group-starting group-moving": "A start or move is in progress.",
     "group-waiting group-blocked": "A constraint delays a group's start, or prevents it.",
     "group-halted": "A group has failed over too often, and is kept offline.",
+    "recovery-time-missed": "A group would miss its RecoveryTime if its node crashed now.",
     "group-suspended": "A group is suspended until its owner rejoins.",
     "dependency-offline provider-offline": "A resource or group that another one needs is set to offline.",
     "constraints-unsatisfiable": "An offline group could not start on any node.",
@@ -120,6 +121,8 @@ VALIDATION: Final = {
     "agent-unsupported no-leadership": "An OCF agent cannot replicate as configured, or nothing promotes it.",
     "switchover-unverified": "A replica reports no position, so a move of the primary can lose writes.",
     "shares-overlap state-shared": "A directory is shared by both SMB and NFS, or a share exposes a server's keys.",
+    "failover-cost-unknown recovery-time-unknown": "A part of a group's failover cannot be measured, or has not been.",
+    "former-defaults": "Groups from before an upgrade do not wait for a silent owner.",
     "no-suspension suspension-off": "A group cannot be suspended, or its SuspendTimeout is 0.",
     "failure-tolerated single-point-of-failure": (
         "The failure of any one node, network or site is tolerated, or that of this one is not."

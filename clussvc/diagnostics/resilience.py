@@ -26,6 +26,7 @@ from clussvc.model.problems import Problem, Subject
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.nlb.farm_state import farms
+from clussvc.recovery.outage import ExpectedOutage
 
 NO_SITES = "No node has a site. Set one with: cluster node set NAME Site=NAME"
 VALID_S = 60.0
@@ -58,6 +59,8 @@ class Resilience:
     because: tuple[str, ...] = ()
     unchecked: tuple[str, ...] = ()
     """One sentence for each node that did not answer the readiness check, so that its last report was used."""
+    outages: tuple[ExpectedOutage, ...] = ()
+    """In a simulation of any node's failure, the expected outage of each group."""
 
 
 def node_failure_problems(

@@ -62,6 +62,9 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("SetWitness", "credential"): 14,
     ("NodeDown", "fence"): 15,
     ("ReportLacking", "faults"): 15,
+    ("NodeDown", "waits_ms"): 16,
+    ("NodeFenced", "duration_ms"): 16,
+    ("ReportStates", "starts"): 16,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 
@@ -139,6 +142,8 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ClearInterruptions": 16,
     "SetSelfFencing": 16,
     "ReportSelfFencing": 16,
+    "AdoptDefaults": 16,
+    "EndWaits": 16,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -171,18 +176,19 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("fence_pending", "unfence_failure", "second_copies"),
         *("self_fence_methods", "self_fence_lost", "self_fence_detail"),
+        *("fence_pending", "unfence_failure", "second_copies", "fence_ms"),
         *("withheld", "paused_by_patch", "type_faults"),
     ),
     "Group": (
         *later_fields("group"),
         *("network_failovers", "tenure", "awaits_owner", "start_ms"),
         *("separation_pending", "wait", "wait_since_ms", "may_resume", "dependency_moves"),
-        *("revisions", "revision_files", "rollout"),
+        *("revisions", "revision_files", "rollout", "failover_delay_was_set", "measured_wait_ms"),
     ),
     "Resource": (
         *later_fields("resource"),
         *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),
-        *("failures", "since_ms", "restarting", "pinned"),
+        *("failures", "since_ms", "restarting", "pinned", "start"),
     ),
     "FenceDevice": later_fields("fence"),
     "Network": later_fields("network"),

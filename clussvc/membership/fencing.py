@@ -53,9 +53,10 @@ from clussvc.membership.regroup import (
     requests_readmission,
     waiting_ms,
 )
-from clussvc.model.config import Config, FenceDevice, Node, failover_delay_ms
+from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
+from clussvc.recovery.fencing import patience_ms
 
 RETRY_MS = 10_000
 """Pause before retrying after all fence devices of a node have failed."""
@@ -89,28 +90,10 @@ class FenceOrder:
     """Whether the order is to gain quorum. It then needs none, but only a device that cuts the power may be used."""
 
 
-def fencing_delay_ms(config: Config, node: NodeId) -> int:
-    """Return how long a silent node with fence devices is spared: the shortest delay of the groups that it runs.
-
-    Fencing ends all groups of the node, so they cannot wait separately.
-    """
-    running = (
-        group
-        for group in config.groups_owned_by(node)
-        if any(each.persistent_state for each in config.resources_of(group.id))
-    )
-    return min(map(failover_delay_ms, running), default=0)
-
-
-def patience_ms(config: Config, node: NodeId) -> int:
-    """Return how long a node must be unreachable before the coordinator or the tie-breaker may fence it.
-
-    That is FencingDelay, or longer if its lease or the FailoverDelay of all its groups lasts longer.
-    """
-    timing = config.timing
-    lease_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
-    delay_ms = fencing_delay_ms(config, node)
-    return max(config.fencing_delay_s * 1_000, timing.down_after_ms() + delay_ms if delay_ms else lease_ms)
+def fenced_update(config: Config, member: Node, because: str, duration_ms: int) -> NodeFenced:
+    """Return the update for a fenced incarnation, with the device's duration if the functional level stores it."""
+    update = NodeFenced(node=member.id, incarnation=member.incarnation, because=because, duration_ms=duration_ms)
+    return update if allowed_at_level(config, update) else replace(update, duration_ms=0)
 
 
 def runs_nothing(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
@@ -139,6 +122,7 @@ class _Attempt:
     """Ticket of the order in progress."""
     device: str = ""
     """Name of the level in progress, or of the level that succeeded."""
+    ordered_ms: int = 0
     off_ms: int | None = None
     """When the device reported that the node is off."""
     failures: list[str] = field(default_factory=list)
@@ -301,7 +285,8 @@ class FenceCoordinator:
                 continue
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
                 because = f"fence device {attempt.device} powered it off because {attempt.reason}"
-                found.append(NodeFenced(node=node, incarnation=attempt.incarnation, because=because))
+                fenced = replace(member, incarnation=attempt.incarnation)
+                found.append(fenced_update(config, fenced, because, attempt.off_ms - attempt.ordered_ms))
             elif attempt.reported_failure not in ("", member.fence_failure) and (member.up or member.fence_pending):
                 found.append(
                     FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.reported_failure)
@@ -404,6 +389,7 @@ class FenceCoordinator:
         level = left[0]
         attempt.tried += [device.id for device in level]
         attempt.ticket, attempt.device = self._ticket, level_name(level)
+        attempt.ordered_ms = now_ms
         slowest = max(level, key=lambda device: device.timeout_ms)
         limit_ms = (RUNS_MAX if len(level) == 1 else LEVEL_RUNS_MAX) * slowest.timeout_ms
         self._in_progress[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms

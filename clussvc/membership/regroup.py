@@ -9,22 +9,25 @@ Regroup is MSCS's name for the membership protocol (view change) that handles a 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from clussvc.compat.reasons import EXCLUDED
 from clussvc.global_update.apply.members import down_voters_needed
-from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
+from clussvc.global_update.updates import ClearQuarantine, EndWaits, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.model.config import Config, Node
+from clussvc.model.config import MEASURED_DELAY, Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.outages.node import STOPPED_EARLIER
 from clussvc.model.quorum import slowest_silence_ms
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.non_voters import unwanted_voters
 from clussvc.quorum.ranking import RANKING_LEVEL, vote_rank
+from clussvc.recovery.waits import waits_in
 
 FORMATION_GRACE_MS = 3_000
 """How long a new coordinator process waits for a node's first heartbeat before counting its silence. When the whole
@@ -69,32 +72,37 @@ def declare_down(
         if excluded and member.id in excluded and (because or has_released(table, member)):
             because = EXCLUDED + excluded[member.id]
         if because:
-            found.append(
-                NodeDown(
-                    node=member.id,
-                    incarnation=member.incarnation,
-                    voters_version=config.voters_version,
-                    because=because,
-                    silent=_may_return(config, table, member),
-                )
+            down = NodeDown(
+                node=member.id, incarnation=member.incarnation, voters_version=config.voters_version, because=because
             )
+            found.append(down if _is_gone(table, member) else _with_waits(config, down))
     return tuple(found)
 
 
-def _may_return(config: Config, table: HeartbeatTable, member: Node) -> bool:
-    """Return whether groups with a FailoverDelay wait for a node that is being declared down.
+def _with_waits(config: Config, down: NodeDown) -> NodeDown:
+    """Let the groups of a silent node wait for it."""
+    if config.level < STARTS_LEVEL and is_fenced_when_lost(config, down.node):
+        return down  # They have waited before it was declared down.
+    waits_ms = waits_in(config).measured_on(down.node)
+    has_delay = any(group.failover_delay_s not in (0, MEASURED_DELAY) for group in config.groups_owned_by(down.node))
+    return replace(down, silent=has_delay or bool(waits_ms), waits_ms=waits_ms)
 
-    They do not if it is known to have stopped them, or if it is being fenced.
-    """
-    if (
-        last_will_received(table, member)
-        or withdrawal_received(table, member)
-        or is_fenced_when_lost(config, member.id)
-    ):
-        return False
+
+def _is_gone(table: HeartbeatTable, member: Node) -> bool:
+    """Return whether a node is known not to resume its groups."""
     heartbeat = table.last(member.id)
-    restarted = heartbeat is not None and heartbeat.boot > member.boot
-    return not restarted and any(group.failover_delay_s for group in config.groups_owned_by(member.id))
+    has_restarted = heartbeat is not None and heartbeat.boot > member.boot
+    return has_restarted or last_will_received(table, member) or withdrawal_received(table, member)
+
+
+def end_waits(config: Config, table: HeartbeatTable) -> list[EndWaits]:
+    """Return an EndWaits for each awaited node that has since turned out to be gone."""
+    down = (member for member in config.nodes.values() if not member.up and not member.stopped)
+    gone = [member for member in down if _is_gone(table, member)]
+    if not gone or config.level < STARTS_LEVEL:
+        return []
+    awaited = {group.owner for group in config.groups.values() if group.awaits_owner}
+    return [EndWaits(node=member.id, incarnation=member.incarnation) for member in gone if member.id in awaited]
 
 
 def _down_reason(

@@ -25,6 +25,7 @@ from clussvc.model.resources.deployments import Revision, RolloutMark
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.resource_type import RegisteredType, TypeFault
+from clussvc.model.resources.starts import StartRecord
 from clussvc.model.resources.stops import DeletedResource, Kill
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import LAN, Timing
@@ -44,6 +45,8 @@ DEFAULT_PRIORITY = 2_000
 
 AUTOMATIC_DELAY = -1
 """The stored value of ``FailoverDelay=auto``."""
+MEASURED_DELAY = -2
+"""The stored value of ``FailoverDelay=measured``."""
 AUTOMATIC_DELAY_MS_MAX = 120_000
 """The longest wait under ``FailoverDelay=auto``."""
 
@@ -209,6 +212,8 @@ class Node:
     """The common property Site. Read it with :func:`clussvc.model.sites.site_of`, which knows the private one too."""
     fence_pending: bool = False
     """The node is down, and is still to be fenced. Set from functional level 3 on."""
+    fence_ms: int = 0
+    """How long its fence devices last took to power it off; 0 if unknown. Set from functional level 4 on."""
     second_copies: Mapping[ResourceId, str] = field(default_factory=dict)
     """What the node's probes have found of resources that the cluster runs elsewhere. Set from level 3 on."""
     unfence_failure: str = ""
@@ -284,6 +289,10 @@ class Group:
     """
     failover_delay_s: int = 0
     """How long the group waits for a silent owner; see :mod:`clussvc.groups.planning.failover_delay`."""
+    failover_delay_was_set: bool = False
+    """An administrator has set it since functional level 4, so a 0 is not the former default."""
+    recovery_time_ms: int = 0
+    """The longest outage that the loss of its node should cause; 0 if none is declared."""
     suspend_timeout_s: int = 60
     """How long the group may stay suspended on a node that has lost its lease. 0 terminates it at once."""
     min_healthy_s: int = 10
@@ -322,6 +331,8 @@ class Group:
     """
     awaits_owner: bool = False
     """The group was released because its owner fell silent, so its FailoverDelay applies."""
+    measured_wait_ms: int = 0
+    """While it awaits its owner: the wait that the coordinator has chosen for ``FailoverDelay=measured``."""
     start_ms: int = 0
     """How long the last start took. It is reported only for ``FailoverDelay=auto``."""
     released: bool = True
@@ -473,6 +484,8 @@ class Resource:
     """The warnings that the resource has raised during its latest run, by key."""
     failures: tuple[NodeFailure, ...] = ()
     """The latest failure on each node, oldest first. Cleared when an administrator brings the resource online."""
+    start: StartRecord | None = None
+    """None until it has started at functional level 4."""
     since_ms: int = 0
     """The wall-clock time at which it last came online or ceased to be; 0 if unknown, as below functional level 2."""
     secret_properties: tuple[str, ...] = ()
@@ -871,7 +884,9 @@ def failback_window_open(group: Group, local_hour: int) -> bool:
 
 
 def failover_delay_ms(group: Group) -> int:
-    """Return the group's FailoverDelay. ``auto`` is the duration of its last start, or 0 until one was measured."""
+    """Return the group's FailoverDelay. ``measured`` has a value here only while the group awaits its owner."""
+    if group.failover_delay_s == MEASURED_DELAY:
+        return group.measured_wait_ms
     if group.failover_delay_s == AUTOMATIC_DELAY:
         return min(group.start_ms, AUTOMATIC_DELAY_MS_MAX)
     return group.failover_delay_s * 1_000

@@ -20,6 +20,7 @@ from clussvc.model.config import (
     AUTOMATIC_DELAY,
     DEFAULT_PRIORITY,
     FAILOVER_TYPE,
+    MEASURED_DELAY,
     PARALLEL_TYPE,
     Config,
     FenceDevice,
@@ -33,6 +34,7 @@ from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.settings import (
     FILE_LIST_BYTES_MAX,
@@ -59,7 +61,7 @@ PropertyKind = Literal["D", "S", "M"]
 
 StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile"]
 """How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, as seconds with -1 for
-``auto``, or as a Timing.
+``auto`` and -2 for ``measured``, or as a Timing.
 """
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
@@ -349,11 +351,12 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         name="FailoverDelay",
         kind="S",
         attribute="failover_delay_s",
-        default="0",
+        default="measured",
         maximum=3_600,
         form="delay",
         level=2,
-        doc="Seconds to wait for an unreachable owner before a failover; auto: as long as the last start took.",
+        doc="Seconds to wait for an unreachable owner. measured: about what a failover would cost, up to 9 s. auto: as"
+        " long as the last start took, up to 120 s.",
     ),
     PropertyDef(
         name="SuspendTimeout",
@@ -372,6 +375,17 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         maximum=86_400,
         level=3,
         doc="Seconds for which each instance must stay healthy in a deployment or a rolling restart.",
+    ),
+    PropertyDef(
+        name="RecoveryTime",
+        kind="D",
+        attribute="recovery_time_ms",
+        default=0,
+        minimum=100,
+        maximum=86_400_000,
+        also=(0,),
+        level=4,
+        doc="Milliseconds within which the group should serve again after the loss of its node; 0: no objective.",
     ),
     PropertyDef(
         name="FailoverOrder",
@@ -664,7 +678,7 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
     if definition.kind == "D":
         return _convert_number(definition, value)
     if definition.form == "delay":
-        return _convert_delay(definition, value)
+        return _convert_delay(definition, value, LEVEL_MAX)
     if definition.kind == "M":
         values = (value,) if isinstance(value, str) and value else value
         if values == "":
@@ -693,7 +707,9 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
 
 
 def default_at_level(definition: PropertyDef, level: int) -> PropertyValue:
-    """Return the value that ``/usedefault`` sets. Below functional level 2 there is no profile ``auto``."""
+    """Return the value that ``/usedefault`` sets. Earlier functional levels lack some of today's defaults."""
+    if definition.form == "delay" and level < STARTS_LEVEL:
+        return "0"
     return "lan" if definition.form == "profile" and level < 2 else definition.default
 
 
@@ -742,11 +758,18 @@ def _outside_range(definition: PropertyDef, number: int) -> BadValue:
     )
 
 
-def _convert_delay(definition: PropertyDef, value: PropertyValue) -> int | BadValue:
-    if isinstance(value, str) and value.strip().lower() == "auto":
+def _convert_delay(definition: PropertyDef, value: PropertyValue, level: int) -> int | BadValue:
+    word = value.strip().lower() if isinstance(value, str) else ""
+    if word == "auto":
         return AUTOMATIC_DELAY
+    if word == "measured" and level >= STARTS_LEVEL:
+        return MEASURED_DELAY
     seconds = as_number(value.strip().removesuffix("s") if isinstance(value, str) else value)
     if seconds is None or not 0 <= seconds <= definition.maximum:
+        if level >= STARTS_LEVEL:
+            return BadValue(
+                reason=f"{value!r} is not measured, auto or a whole number of seconds from 0..{definition.maximum}"
+            )
         return BadValue(reason=f"{value!r} is neither auto nor a whole number of seconds from {_range_of(definition)}")
     return seconds
 
@@ -783,7 +806,7 @@ def display_value(definition: PropertyDef, stored: StoredValue) -> PropertyValue
     if isinstance(stored, Timing):
         return stored.setting
     if definition.form == "delay":
-        return "auto" if stored == AUTOMATIC_DELAY else str(stored)
+        return "auto" if stored == AUTOMATIC_DELAY else "measured" if stored == MEASURED_DELAY else str(stored)
     if stored is None:
         return DWORD_MAX
     if isinstance(stored, int):
@@ -832,6 +855,8 @@ def common_changes(
         stored = convert(known, default_at_level(known, level) if value is None else value)
         if known.form == "profile" and isinstance(value, str) and _bytes_of(value) <= PROPERTY_BYTES_MAX:
             stored = profile_at_level(value, level)
+        if known.form == "delay" and value is not None:
+            stored = _convert_delay(known, value, level)
         if isinstance(stored, BadValue):
             return bad_property(owner, known.name, stored.reason)
         changes[known.attribute] = stored

@@ -19,6 +19,7 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
 from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOADED_ON_REQUEST, reload_warning
 from clussvc.monitor.calls.replica_reporter import new_reporter
 from clussvc.monitor.calls.workers import Call, CallAborted, CallKind, CallPool
@@ -28,6 +29,7 @@ from clussvc.monitor.poll_schedule import PollKind
 from clussvc.monitor.resource_slot import (
     ReloadsOnRequest,
     ResourceSlot,
+    RunsPrograms,
     SlowlyChecked,
     TypeInstance,
     TypeRegistry,
@@ -78,8 +80,15 @@ class EntryPoints:
     """Calls entry points. Thread-safe, but only one call per resource may run at a time, apart from ``terminate``."""
 
     def __init__(
-        self, catalogue: TypeRegistry, undo_log: UndoLog, pool: CallPool, checkpoints: CheckpointManager
+        self,
+        catalogue: TypeRegistry,
+        undo_log: UndoLog,
+        pool: CallPool,
+        checkpoints: CheckpointManager,
+        *,
+        can_freeze: Callable[[], bool],
     ) -> None:
+        self._can_freeze = can_freeze
         self._catalogue = catalogue
         self._checkpoints = checkpoints
         self._undo_log = undo_log
@@ -138,6 +147,7 @@ class EntryPoints:
         slot.check_space = _space_check(slot, instance)
         slot.poll_timeout_ms = _poll_timeout_ms(instance)
         slot.suspension_obstacle = _suspension_obstacle(slot)
+        slot.online_detail = _online_detail(slot, instance, can_freeze=self._can_freeze())
         slot.has_started = True
 
     def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
@@ -466,6 +476,15 @@ def _space_check(slot: ResourceSlot, instance: TypeInstance) -> Callable[[], Non
 
 def _poll_timeout_ms(instance: object) -> int:
     return int(instance.health_check_timeout_ms()) if isinstance(instance, SlowlyChecked) else 0
+
+
+def _online_detail(slot: ResourceSlot, instance: object, *, can_freeze: bool) -> str:
+    words = []
+    if slot.suspension_obstacle or not can_freeze:
+        words.append(NOT_SUSPENDABLE)
+    if isinstance(instance, RunsPrograms) and not instance.start_proves_readiness():
+        words.append(READINESS_UNKNOWN)
+    return " ".join(words)
 
 
 def _suspension_obstacle(slot: ResourceSlot) -> str:

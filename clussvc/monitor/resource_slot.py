@@ -98,6 +98,14 @@ class SlowlyChecked(Protocol):
         """Return the longest time that one poll can take. Called after ``online`` and ``reload``."""
 
 
+@runtime_checkable
+class RunsPrograms(Protocol):
+    """Additional method of types that may come online before their program serves."""
+
+    def start_proves_readiness(self) -> bool:
+        """Return whether ``online`` has waited until the program was ready."""
+
+
 class TypeRegistry(Protocol):
     """Looks up resource types by name."""
 
@@ -173,6 +181,8 @@ class ResourceSlot:
     """Why the service could not send the current properties, without which the resource must not start."""
     ignored_failure: str = ""
     """The latest failure that was ignored in maintenance mode."""
+    online_detail: str = ""
+    """The words of :mod:`clussvc.model.resources.starts` that apply to this run."""
     suspension_obstacle: str = "it has not come online"
     """Why the type cannot suspend this run; empty if it can. Set by the worker that starts or reloads the resource."""
     poll_timeout_ms: int = 0

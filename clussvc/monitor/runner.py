@@ -152,7 +152,13 @@ class ResourceMonitor(HandleSink):
         self._checkpoints = CheckpointManager(run_directory, self.property_changed, keys)
         self._checkpointed: dict[ResourceId, None] = {}
         """The resources whose checkpoints are scanned. No scan is scheduled while there are none."""
-        self._entry = EntryPoints(catalogue, self._undo_log, self._pool, self._checkpoints)
+        self._entry = EntryPoints(
+            catalogue,
+            self._undo_log,
+            self._pool,
+            self._checkpoints,
+            can_freeze=lambda: not self._cgroups.freezer_problem,
+        )
         self._outputs = OutputFiles(run_directory)
         self._spawner = Spawner(self._gate.lock, tags, self._cgroups.sort_soon)
         self._schedule = PollSchedule(lambda polls: self._loop.post(lambda: self._states.poll_all(polls)))

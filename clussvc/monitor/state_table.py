@@ -166,7 +166,7 @@ class StateTable:
             # The poll makes a replica start replicating.
             slot.want_is_alive = slot.want_is_alive or bool(slot.spec.copies)
             self.start_polling(slot)
-            self.report_state(slot)
+            self.report_state(slot, slot.online_detail)
 
     def _went_offline(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
         if slot.state is not ResourceState.OFFLINE_PENDING:

@@ -19,8 +19,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from clussvc.global_update.updates import NodeFenced
-from clussvc.membership.fence_levels import fence_levels, verified_levels
-from clussvc.membership.fencing import IN_FLIGHT_MS, REASON_LENGTH_MAX, RETRY_MS, FenceOrder, level_name, patience_ms
+from clussvc.membership.fence_levels import verified_levels
+from clussvc.membership.fencing import IN_FLIGHT_MS, REASON_LENGTH_MAX, RETRY_MS, FenceOrder, fenced_update, level_name
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
@@ -28,9 +28,7 @@ from clussvc.model.states import NodePhase
 from clussvc.model.view import TIE_REMEDY
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
-
-GRACE_MS = 1_000
-"""The shortest wait after the lease from the peer has expired, whatever FencingDelay is."""
+from clussvc.recovery.fencing import TIE_GRACE_MS, tie_patience_ms, tie_turn_ms
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,6 +82,7 @@ class _Opening:
     ticket: int | None = None
     """The order in progress. It outlives the attempt, because a device cannot be stopped."""
     device: str = ""
+    ordered_ms: int = 0
     off_ms: int | None = None
     """When the device confirmed that the peer is off."""
     confirmed: bool = False
@@ -100,6 +99,7 @@ class _Fenced:
     because: str
     quiet_from_ms: int | None
     """When its last heartbeat before the decision arrived."""
+    duration_ms: int
 
 
 class FenceTieBreaker:
@@ -159,7 +159,7 @@ class FenceTieBreaker:
         member = config.nodes.get(peer.id)
         if member is None or not member.up or member.boot != peer.boot:
             return None
-        return NodeFenced(node=member.id, incarnation=member.incarnation, because=because)
+        return fenced_update(config, member, because, self._fenced.duration_ms)
 
     # --- inputs -------------------------------------------------------------------------------------------------------
 
@@ -203,7 +203,8 @@ class FenceTieBreaker:
         if because := self._proof(opening, config, table, now_ms):
             opening.decided_because = because
             if opening.peer_is_off:
-                self._fenced = _Fenced(opening.peer, because, table.quiet_from_ms(opening.peer.id))
+                duration_ms = 0 if opening.off_ms is None else opening.off_ms - opening.ordered_ms
+                self._fenced = _Fenced(opening.peer, because, table.quiet_from_ms(opening.peer.id), duration_ms)
             return WitnessDecision(version=opening.version, voters=config.voters, dropped=opening.peer.id)
         order = None if own.withdrawn else self._next_order(opening, config, now_ms)
         if own.phase is NodePhase.MEMBER and not self.failure:
@@ -240,8 +241,7 @@ class FenceTieBreaker:
             # Count from now and not from the expiry, because this node itself may have been stalled.
             opening.attempt = _Attempt(
                 began_ms=now_ms,
-                # The same on both nodes, so that a FailoverDelay does not change who goes first.
-                patience_ms=max(GRACE_MS, patience_ms(config, peer.id), patience_ms(config, self._node)),
+                patience_ms=tie_patience_ms(config),
                 is_preferred=wins_tie(config, {self._node}, opening.coordinator),
             )
         attempt = opening.attempt
@@ -249,7 +249,7 @@ class FenceTieBreaker:
             return
         # Each of these changes only once, so that a link that heals cannot bring the fence forward.
         attempt.has_lost_clients |= own.has_lost_clients
-        attempt.hears_peer &= table.unheard_ms(peer.id, now_ms) <= max(GRACE_MS, config.timing.lease_ms)
+        attempt.hears_peer &= table.unheard_ms(peer.id, now_ms) <= max(TIE_GRACE_MS, config.timing.lease_ms)
         is_deaf = self._peer_is_deaf(attempt, peer.id, config, table)
         turn_ms = _turn_ms(config, self._node, attempt, peer_is_deaf=is_deaf, stop_wanted=own.stop_wanted)
         attempt.due_ms = attempt.began_ms + attempt.patience_ms + turn_ms
@@ -307,6 +307,7 @@ class FenceTieBreaker:
         attempt.level += 1
         self._ticket -= 1
         opening.ticket, opening.device = self._ticket, level_name(level)
+        opening.ordered_ms = now_ms
         reason = "it is unreachable, and fencing breaks the tie"
         return FenceOrder(ticket=self._ticket, devices=level, reason=reason, breaks_tie=True)
 
@@ -320,14 +321,4 @@ def _turn_ms(config: Config, node: NodeId, attempt: _Attempt, *, peer_is_deaf: b
     handicaps = attempt.has_lost_clients + stop_wanted
     if peer_is_deaf and not handicaps:
         return 0
-    head_ms = head_start_ms(config, node)
-    # Every failover after a crash waits for the first turn too, so it gets less than the device's whole Timeout.
-    first_turn_ms = head_ms if config.fencing_tie_delay_s else head_ms // 4
-    return first_turn_ms + ((not attempt.is_preferred) + 2 * handicaps) * head_ms
-
-
-def head_start_ms(config: Config, node: NodeId) -> int:
-    """Return how much longer ``node`` waits if its peer is preferred: by default, the Timeout of its own devices."""
-    if config.fencing_tie_delay_s:
-        return config.fencing_tie_delay_s * 1_000
-    return max((device.timeout_ms for level in fence_levels(config, node)[:1] for device in level), default=0)
+    return tie_turn_ms(config, node, turns_ahead=(not attempt.is_preferred) + 2 * handicaps)

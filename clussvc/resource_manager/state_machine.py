@@ -30,6 +30,7 @@ from clussvc.compat.details import is_crash_loop, reports_waiting, without_crash
 from clussvc.model.config import Resource
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
 from clussvc.model.resources.failures import CRASH_LOOP, RESTART_DUE, root_cause
+from clussvc.model.resources.starts import StartRecord
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.phrases import shortened
 from clussvc.resource_manager import check_policy, restart_policy
@@ -126,9 +127,13 @@ class LocalResource:
     """It is an alternative that this node does not use (:mod:`clussvc.resource_manager.alternatives`)."""
 
     def __post_init__(self) -> None:
-        # Every field is part of the frozen restart protocol 1. This is no field, so an in-place restart forgets it.
+        # Every field is part of the frozen restart protocol 1. These are none, so an in-place restart forgets them.
         self.probation_ms = 0
         """In a crash loop: how long the next run must last before it is reported as online. Otherwise 0."""
+        self.start_began_ms: int | None = None
+        """When the start began that is being measured."""
+        self.start_record: StartRecord | None = None
+        """The result of its latest start."""
 
     @property
     def has_drained(self) -> bool:

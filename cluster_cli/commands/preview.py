@@ -86,6 +86,7 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
         [
             ("What would happen:", data["steps"]),
             ("Groups that would move:", moves),
+            expected_outages(data),
             ("Groups that would not run on any node:", stops),
             ("Groups that no node could take:", data["blocked"]),
             ("Groups that would move to a node that is not ready for them:", data.get("doubts", [])),
@@ -94,6 +95,11 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
             ("", [f"Groups that would stay where they are: {data['unchanged']}"]),
         ],
     )
+
+
+def expected_outages(data: Mapping[str, Any]) -> tuple[str, list[str]]:
+    """Return the titled list of a simulation's outages. Nodes of earlier releases predict none."""
+    return "Expected outages:", [outage["text"] for outage in data.get("outages", ()) if not outage["obstacle"]]
 
 
 def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:

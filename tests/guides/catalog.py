@@ -180,6 +180,7 @@ GUIDES = (
         setup=run("NODE1", "echo s3cret-word >db-password", "echo http://10.77.0.14/hook >hook-url"),
     ),
     on_quickstart("how-to/failback.md"),
+    on_quickstart("how-to/recovery-times.md"),
     on_quickstart("how-to/checkpoints.md"),
     on_quickstart("how-to/parallel-groups.md"),
     on_quickstart("how-to/group-dependencies.md"),

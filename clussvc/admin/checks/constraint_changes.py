@@ -26,6 +26,7 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.view import LiveView
 from clussvc.resource_manager.hooks.problems import UNFINISHED
 from clussvc.resource_manager.known_types import find_type
@@ -37,9 +38,17 @@ _KINDS: Final = {SetGroupProperties: "group", SetNodeProperties: "node", SetReso
 
 def level_refusal(config: Config, update: Update) -> Report | None:
     """Refuse a property of a later functional level, which ``apply`` or an older node would report as unknown."""
+    if config.level < STARTS_LEVEL and _sets_measured_delay(update):
+        return needs_level(STARTS_LEVEL, config.level)
     levels = (known.level for kind, name in _changed_properties(update) if (known := find_property(kind, name)))
     needed = 3 if config.level < 3 and _sets_level_3_property(config, update) else max(levels, default=0)
     return needs_level(needed, config.level) if needed > config.level else None
+
+
+def _sets_measured_delay(update: Update) -> bool:
+    changes = (part.common for part in flattened(update) if isinstance(part, SetGroupProperties))
+    delays = (value for common in changes for name, value in common.items() if name.casefold() == "failoverdelay")
+    return any(str(value).strip().lower() == "measured" for value in delays)
 
 
 def _sets_level_3_property(config: Config, update: Update) -> bool:

@@ -12,9 +12,12 @@ from typing import Final
 
 from clussvc.admin.document.layout import CLUSTER, EVERY_NODE, RESOURCES, BadDocument, Plain, checked
 from clussvc.codec import to_plain
+from clussvc.global_update.defaults import groups_with_former_delay
 from clussvc.global_update.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, default_at_level
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 
 OMITTED: Final = "omitted values"
@@ -41,7 +44,7 @@ def without_defaults(document: Plain) -> Plain:
     return {OMITTED: "default", **_with_entries(document, shortened)}
 
 
-def with_defaults(document: Plain, level: int) -> Plain:
+def with_defaults(document: Plain, config: Config) -> Plain:
     """Return the ordinary document that a document with ``omitted values`` stands for. Raises BadDocument."""
     key = next((each for each in document if each.casefold() == OMITTED), None)
     if key is None:
@@ -52,14 +55,26 @@ def with_defaults(document: Plain, level: int) -> Plain:
         return rest
     if meaning != "default":
         raise BadDocument(f"{OMITTED!r} must be 'default' or 'unchanged'")
-    defaults = {kind: _defaults(kind, level) for kind in PROPERTIES}
+    defaults = {kind: _defaults(kind, config.level) for kind in PROPERTIES}
     defaults["group"][RESOURCES] = {}
 
     def completed(kind: str, entry: Plain) -> Plain:
         given = {name.casefold() for name in entry}
         return entry | {name: value for name, value in defaults[kind].items() if name.casefold() not in given}
 
-    return _with_entries(checked(rest), completed)
+    return _with_entries(_with_former_delays(checked(rest), config), completed)
+
+
+def _with_former_delays(document: Plain, config: Config) -> Plain:
+    """Let a file from before an upgrade keep its meaning, until ``cluster upgrade defaults`` is run."""
+    if "groups" not in document or config.level < STARTS_LEVEL:
+        return document
+    former = {group.name.casefold() for group in groups_with_former_delay(config)}
+    groups = dict(document["groups"])
+    for name, entry in document["groups"].items():
+        if name.casefold() in former and "failoverdelay" not in map(str.casefold, entry):
+            groups[name] = entry | {"FailoverDelay": "0"}
+    return document | {"groups": groups}
 
 
 def _defaults(kind: str, level: int) -> Plain:

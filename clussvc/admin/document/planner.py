@@ -34,6 +34,7 @@ from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import AMOUNTS, Assigned, from_document
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
+from clussvc.global_update.defaults import initial_failover_delay
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
     DEPENDENCIES,
@@ -202,7 +203,7 @@ class _Planner:
             moving = (self._config.resource_named(each) for each in entry.get(RESOURCES) or {})
             owners = [self._config.groups[each.group].owned for each in moving if each is not None]
             yield api.group.create(name, *(self._config.node_name(each) for each in owners[:1] if each))
-            group = Group(id=GroupId(""), name=name)
+            group = _new_group(self._config, name)
         yield from self._values(
             "Group", (name,), group, _without(entry, RESOURCES, PREFERRED_OWNERS, WISH, *REFERENCE_PROPERTIES)
         )
@@ -247,7 +248,7 @@ class _Planner:
             blank = Resource(id=ResourceId(name.casefold()), name=name, type="", group=GroupId(""))
             present = [self._config.resources[each].name for each in (resource or blank).depends_on]
             needed = _listed(entry.get(DEPENDENCIES, present), self._is_resource)
-            enabled = not _differs(blank, ENABLED, _assigned(ENABLED, entry.get(ENABLED)))
+            enabled = not _differs(blank, ENABLED, _assigned(ENABLED, entry.get(ENABLED)), self._config.level)
             certain = () if entry.get(ALTERNATIVES, (resource or blank).alternatives) else needed
             planned.append(
                 replace(blank, enabled=enabled, depends_on=tuple(ResourceId(each.casefold()) for each in certain))
@@ -334,7 +335,7 @@ class _Planner:
         """Yield the change of the desired state. A new object whose secrets were omitted stays offline."""
         missing = missing_secrets(entry, entry.get(PARAMETERS) or {})
         if WISH in entry and not (item is None and missing):
-            blank = Group(id=GroupId(""), name=name)
+            blank = _new_group(self._config, name)
             yield from self._values(object_, (name,), item or blank, {WISH: entry[WISH]}, whole=False)
 
     def _nodes(self, owner: str, entry: object) -> tuple[NodeId, ...]:
@@ -375,7 +376,7 @@ class _Planner:
             _check_mappings(item.name, info, _without(entry, PARAMETERS), private)
         shown = item.effective if isinstance(item, RegisteredType) else item
         given = {name: _assigned(name, value) for name, value in _without(entry, PARAMETERS, LEFT_OUT).items()}
-        common = {name: one for name, one in given.items() if _differs(shown, name, one)}
+        common = {name: one for name, one in given.items() if _differs(shown, name, one, self._config.level)}
         if isinstance(item, RegisteredType) and self._prune:
             common |= dict.fromkeys(_without(entry_of(self._config, item), PARAMETERS, LEFT_OUT, *given))
         wanted = self._private(item, private, {*map(str.casefold, missing_secrets(entry))}, whole=whole)
@@ -444,12 +445,16 @@ def _file_decides(config: Config, item: ConfigObject, name: str, *, removing: bo
     return type_of(config, item).file_may_set(name, present)
 
 
-def _differs(item: Any, name: str, one: Assigned | None) -> bool:
+def _new_group(config: Config, name: str) -> Group:
+    return Group(id=GroupId(""), name=name, failover_delay_s=initial_failover_delay(config.level))
+
+
+def _differs(item: Any, name: str, one: Assigned | None, level: int) -> bool:
     """Return whether a common property has to change. An invalid value counts as changed, so that it is refused."""
     known = find_property(kind_of(item), name)
     if known is None:
         return True
-    default = default_at_level(known, item.level) if isinstance(item, Config) else known.default
+    default = default_at_level(known, level)
     converted = {name: default} if one is None else values.common_changes(item, [one], [])
     if isinstance(converted, Report):
         return True

@@ -12,7 +12,12 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
-from clussvc.admin.handlers.support.properties import common_changes_of, private_changes_of, private_rows
+from clussvc.admin.handlers.support.properties import (
+    common_changes_of,
+    private_changes_of,
+    private_rows,
+    without_instances,
+)
 from clussvc.admin.handlers.support.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
 from clussvc.admin.own_certificate import expiry_ms_of
@@ -23,6 +28,7 @@ from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Change, encoded
 from clussvc.api.support.arguments import Assigned
 from clussvc.codec import config_digest
+from clussvc.diagnostics.prediction import expected_outages
 from clussvc.diagnostics.resilience import (
     NO_SITES,
     Resilience,
@@ -57,6 +63,7 @@ from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.properties import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
@@ -108,6 +115,11 @@ class ClusterHandler(Handler):
     def upgrade(self) -> Update:
         built_in = tuple(each for each in self.access.installed_types() if not each.package)
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
+
+    @makes(api.cluster.adopt_defaults)
+    def adopt_defaults(self) -> Update:
+        self.require_level(STARTS_LEVEL)
+        return updates.AdoptDefaults()
 
     @answers(api.cluster.progress)
     def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> ProgressReport:
@@ -358,7 +370,9 @@ class ClusterHandler(Handler):
             without = [each.name for each in config.nodes.values() if not site_of(each)]
             if kind == "site" and 0 < len(without) < len(config.nodes):
                 unchecked += (f"Not checked, because they have no Site: {', '.join(without)}.",)
-            return replace(found, unchecked=unchecked)
+            groups = without_instances(config.groups.values()) if kind == "node" and check_now else []
+            outages = expected_outages(config, groups, wall_ms())
+            return replace(found, unchecked=unchecked, outages=tuple(outages.values()))
 
         return encoded(tolerance(assess(self.config, self.access.view()), analyze))
 

@@ -202,7 +202,7 @@ class ConfigurationHandler(Handler):
             if cursor is None and restoring.IDENTIFIERS in document:
                 return self._changes_to_backup(document, prune=prune)
             if cursor is None:
-                document = with_inherited_states(self.config, with_defaults(document, self.config.level), prune=prune)
+                document = with_inherited_states(self.config, with_defaults(document, self.config), prune=prune)
                 changes = changes_to(self.config, document, prune=prune)
                 return changes, [*document_notes(self.config, document.get("groups", {}))][:20]
             return self._changes_to_event(cursor)

@@ -112,7 +112,7 @@ class GroupHandler(Handler):
         if not is_current(view):
             here = self.config.node_name(view.node)
             stale = f"{here} is not a member with quorum, so it does not run {group.name} and cannot tell who does."
-            return encoded(replace(found, owner=suspended or stale, because="", next="", candidates=()))
+            return encoded(replace(found, owner=suspended or stale, because="", next="", candidates=(), outage=None))
         return encoded(replace(found, owner=suspended, because="") if suspended else found)
 
     @makes(api.group.create)

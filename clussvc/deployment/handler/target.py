@@ -78,7 +78,7 @@ def _whole_target(config: Config, source: Source) -> Target:
 
 
 def _groups_of(config: Config, document: Plain) -> Plain:
-    others = checked(with_defaults(document, config.level))
+    others = checked(with_defaults(document, config))
     groups: Plain = others.pop("groups", {})
     for section, entries in others.items():
         if changes_to(config, {section: entries}, prune=False):

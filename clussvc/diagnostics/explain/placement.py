@@ -9,7 +9,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from clussvc.compat.reasons import in_past_tense
+from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.explain.constraints import describe_constraints
+from clussvc.diagnostics.prediction import describe_own_wait, expected_outages
 from clussvc.global_update.instances import possible_nodes
 from clussvc.global_update.updates import AssignGroup
 from clussvc.groups.networks import failed_network_nodes
@@ -28,12 +30,13 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.sites import describe_site_policy, site_obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.waits import wait_of
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
+from clussvc.model.config import AUTOMATIC_DELAY, MEASURED_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
+from clussvc.recovery.outage import ExpectedOutage
 
 Uptimes = Mapping[NodeId, NodeUptime] | None
 
@@ -61,6 +64,8 @@ class Explanation:
     next: str
     """Where the group goes if it has no owner, or where it would fail over to if it has one."""
     policies: tuple[str, ...]
+    outage: ExpectedOutage | None = None
+    """None if the group does not run, or if other instances of it would go on serving."""
 
 
 def explain_group(config: Config, group_id: GroupId, *, now_ms: int, uptimes: Uptimes = None) -> Explanation:
@@ -81,6 +86,7 @@ def explain_group(config: Config, group_id: GroupId, *, now_ms: int, uptimes: Up
         candidates=tuple(_candidates(config, group, resources, hosting, now_ms)),
         next=_next_owner_text(config, group, resources, hosting, now_ms),
         policies=tuple(_policies(hosting, group, resources, now_ms, uptimes)),
+        outage=expected_outages(config, [group], now_ms).get(group.id),
     )
 
 
@@ -227,10 +233,13 @@ def _policies(
     if group.failover is not None:
         waits = "" if due or allowance.due_ms is None else f"; it is delayed for {_seconds(allowance.due_ms - now_ms)}"
         yield f"A failover was requested: {group.failover.because}{waits}."
-    if group.failover_delay_s:
+    has_delay = group.failover_delay_s not in (0, MEASURED_DELAY)
+    if group.failover_delay_s == MEASURED_DELAY and group.owned is not None and is_wanted(config, group):
+        yield describe_own_wait(config, group)
+    if has_delay:
         measured = ", the duration of its last measured start" if group.failover_delay_s == AUTOMATIC_DELAY else ""
         yield f"FailoverDelay: it waits for a silent owner for {describe_delay(group)}{measured}."
-    if group.failover_delay_s or group.suspend_timeout_s != Group(id=group.id, name=group.name).suspend_timeout_s:
+    if has_delay or group.suspend_timeout_s != Group(id=group.id, name=group.name).suspend_timeout_s:
         limit_ms = suspension_limit_ms(config, group)
         obstacle = disk_obstacle(config, group) or "SuspendTimeout is 0"
         yield (
@@ -330,6 +339,7 @@ def _explain_parallel(config: Config, group: Group, now_ms: int, uptimes: Uptime
         candidates=tuple(candidates),
         next=_spare_nodes_text(spare),
         policies=tuple(_policies_of_instances(config, group, now_ms, uptimes)),
+        outage=expected_outages(config, [group], now_ms).get(group.id),
     )
 
 

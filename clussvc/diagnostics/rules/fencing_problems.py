@@ -8,10 +8,10 @@ from clussvc.diagnostics.observed import unreachable_nodes
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.fence_levels import device_defect, fence_levels
-from clussvc.membership.fencing import patience_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
+from clussvc.recovery.fencing import patience_ms
 
 
 def fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:

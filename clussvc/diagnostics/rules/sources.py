@@ -16,6 +16,7 @@ from clussvc.diagnostics.rules import (
     load_balancing,
     node_problems,
     operation_problems,
+    recovery_problems,
     replication,
     type_problems,
 )
@@ -54,6 +55,7 @@ RULES: Final[tuple[Rule, ...]] = (
     operation_problems.stalled_operations,
     node_problems.deletion_problems,
     node_problems.maintenance_problems,
+    recovery_problems.recovery_problems,
 )
 """Among problems of the same health, those of an earlier rule come first."""
 _WITHOUT_QUORUM: Final = {

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.rules.recovery_problems import wait_findings
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
 from clussvc.diagnostics.validate import groups, machines, redundancy
 from clussvc.diagnostics.validate.claims import claim_findings
@@ -58,6 +59,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from claim_findings(config, probes)
     yield from verdict_findings(config, probes.verdicts)
     yield from suspension_findings(config, probes.groups, probes.suspension)
+    yield from wait_findings(snapshot)
     for resource, statuses in probes.farms.items():
         if resource in config.resources:
             yield from farm_findings(config, config.resources[resource], statuses)

@@ -15,6 +15,7 @@ from clussvc.global_update.apply.quorum.timing import maximum_lease_problem, wit
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.names import check_name, check_new_name
+from clussvc.global_update.defaults import initial_failover_delay
 from clussvc.global_update.instances import (
     check_instance_names_free,
     check_no_instance,
@@ -105,7 +106,12 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
         admin_port=update.admin_port,
         voter=True,
     )
-    group = Group(id=update.group, name=DEFAULT_GROUP_NAME, released_because=CLUSTER_CREATED.at_level(update.level))
+    group = Group(
+        id=update.group,
+        name=DEFAULT_GROUP_NAME,
+        released_because=CLUSTER_CREATED.at_level(update.level),
+        failover_delay_s=initial_failover_delay(update.level),
+    )
     config = Config(
         cluster=ClusterId(str(request)),
         name=update.name,

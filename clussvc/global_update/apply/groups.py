@@ -13,6 +13,7 @@ from clussvc.global_update.checks.constraints import check_not_referenced, with_
 from clussvc.global_update.checks.eligibility import check_can_own, check_possible_owner
 from clussvc.global_update.checks.names import check_new_name
 from clussvc.global_update.checks.prerequisites import check_prerequisites
+from clussvc.global_update.defaults import initial_failover_delay
 from clussvc.global_update.instances import (
     check_instance_names_free,
     check_no_instance,
@@ -61,6 +62,7 @@ from clussvc.model.reports import (
     node_is_paused,
     object_exists,
 )
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resource_manager.dependency import disabled_resources
@@ -87,7 +89,13 @@ def create_group(config: Config, update: CreateGroup) -> Result:
             return node
         because = f"the group was created on {node.name}"
         move = Move(to=node.id, cause=MoveCause.FIRST_PLACEMENT, because=because)
-    group = Group(id=update.group, name=update.name, move=move, released_because="the group was created")
+    group = Group(
+        id=update.group,
+        name=update.name,
+        move=move,
+        released_because="the group was created",
+        failover_delay_s=initial_failover_delay(config.level),
+    )
     return Accepted(
         config=with_groups(config, [group]),
         records=event_records("group.created", f"Group {group.name} was created.", kind="group", subject=group.name),
@@ -142,6 +150,8 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     if isinstance(private, Report):
         return private
     given = replace(group, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    if "failover_delay_s" in common and config.level >= STARTS_LEVEL:
+        given = replace(given, failover_delay_was_set=True)
     changed = with_valid_constraints(config, given)
     if isinstance(changed, Report):
         return changed

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from clussvc.global_update import rollouts, updates
+from clussvc.global_update import defaults, rollouts, updates
 from clussvc.global_update.apply import (
     checkpoints,
     cluster,
@@ -93,6 +93,8 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.RecordFencing: fencing.record_fencing,
     updates.DeleteFenceDevice: fencing.delete_fence_device,
     updates.SetFenceDeviceProperties: fencing.set_fence_device_properties,
+    updates.EndWaits: suspension.end_waits,
+    updates.AdoptDefaults: defaults.adopt_defaults,
     updates.StopNode: nodes.stop_node,
     updates.PauseNode: nodes.pause_node,
     updates.WithholdGroups: nodes.withhold_groups,

@@ -17,6 +17,7 @@ from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
 from clussvc.global_update.apply.fencing import end_pending_fence
 from clussvc.global_update.apply.quorum.witness import closed_for_new_process
+from clussvc.global_update.apply.suspension import without_waits
 from clussvc.global_update.checks.constraints import with_valid_limits
 from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
 from clussvc.global_update.updates import (
@@ -234,6 +235,9 @@ def node_down(config: Config, update: NodeDown, at_ms: int) -> Result:
         return voters_changed()
     if update.fence and fence_levels(config, node.id):
         node = replace(node, fence_pending=True)
+    if update.waits_ms:
+        waiting = (group for group in config.groups_owned_by(node.id) if group.id in update.waits_ms)
+        config = with_groups(config, [replace(group, measured_wait_ms=update.waits_ms[group.id]) for group in waiting])
     return _declare_down(config, node, at_ms, because=update.because, stopped=update.stopped, silent=update.silent)
 
 
@@ -247,8 +251,11 @@ def node_fenced(config: Config, update: NodeFenced, at_ms: int) -> Result:
         return node
     if update.incarnation != node.incarnation:
         return Accepted(config=config)
+    if update.duration_ms > 0:
+        node = replace(node, fence_ms=update.duration_ms)
+        config = with_node(config, node)
     if not node.up:
-        return end_pending_fence(config, node, update.because, fenced=True)
+        return end_pending_fence(without_waits(config, node.id), node, update.because, fenced=True)
     return _declare_down(config, node, at_ms, because=update.because, stopped=False)
 
 
@@ -329,7 +336,7 @@ def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Re
         return node
     because = "an administrator confirmed that it does not run"
     if not node.up:
-        return end_pending_fence(config, node, because)
+        return end_pending_fence(without_waits(config, node.id), node, because)
     return _declare_down(config, node, at_ms, because=because, stopped=False)
 
 

@@ -158,6 +158,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         released=False,
         released_because="",
         awaits_owner=False,
+        measured_wait_ms=0,
         move=None,
         failover=None,
         placed_because=update.because,

@@ -43,6 +43,7 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
         return node
     if not node.up or node.incarnation != update.incarnation:
         return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
+    config = _with_starts(config, update)
     changed: dict[str, Resource] = {}
     records = [record for failure in update.failures for record in _failure_record(config, failure, node.name)]
     for failure in update.failures if config.level >= 2 else ():
@@ -64,6 +65,13 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
     affected = list(dict.fromkeys(resource.group for resource in changed.values()))
     records += _group_records(config, reported, affected, node.name, at_ms)
     return Accepted(config=reported, records=tuple(records))
+
+
+def _with_starts(config: Config, update: ReportStates) -> Config:
+    known = (config.resources[key] for key in sorted(update.starts) if key in config.resources)
+    owned = (resource for resource in known if config.groups[resource.group].owned == update.node)
+    changed = [replace(resource, start=update.starts[resource.id]) for resource in owned]
+    return with_resources(config, changed) if changed else config
 
 
 def set_ignored_failure(config: Config, resource: Resource, update: SetResourceWarning) -> Result:

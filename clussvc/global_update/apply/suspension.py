@@ -1,14 +1,23 @@
-"""Handlers for reports of suspensions, overlaps and start times."""
+"""Handlers for reports of suspensions, overlaps and start times, and for the end of a wait."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_node, with_groups
-from clussvc.global_update.updates import EndedSuspension, Overlap, ReportOverlaps, ReportStartTime, ReportSuspensions
+from clussvc.global_update.updates import (
+    EndedSuspension,
+    EndWaits,
+    Overlap,
+    ReportOverlaps,
+    ReportStartTime,
+    ReportSuspensions,
+)
 from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
+from clussvc.model.resources.starts import STARTS_LEVEL
 
 
 def report_suspensions(config: Config, update: ReportSuspensions) -> Result:
@@ -75,3 +84,18 @@ def report_start_time(config: Config, update: ReportStartTime) -> Result:
     if isinstance(group, Report):
         return group
     return Accepted(config=with_groups(config, [replace(group, start_ms=max(0, update.start_ms))]))
+
+
+def end_waits(config: Config, update: EndWaits) -> Result:
+    """End the waits for an incarnation. Does nothing if the node has been admitted since."""
+    node = config.nodes.get(update.node)
+    is_current = node is not None and node.incarnation == update.incarnation
+    return Accepted(config=without_waits(config, update.node) if is_current else config)
+
+
+def without_waits(config: Config, node: NodeId) -> Config:
+    """Let the groups fail over that wait for a node which is known to be gone."""
+    waiting = [group for group in config.groups.values() if group.awaits_owner and group.owner == node]
+    if not waiting or config.level < STARTS_LEVEL:
+        return config
+    return with_groups(config, [replace(group, awaits_owner=False, measured_wait_ms=0) for group in waiting])

@@ -26,6 +26,7 @@ from clussvc.global_update.updates.certificates import (
 from clussvc.global_update.updates.checkpoints import SaveCheckpoint, SetCheckpoints
 from clussvc.global_update.updates.cluster import (
     AddJoinToken,
+    AdoptDefaults,
     CreateCluster,
     RecordUndo,
     Rename,
@@ -59,6 +60,7 @@ from clussvc.global_update.updates.nodes import (
     ClearInterruptions,
     ClearQuarantine,
     ConfirmNodeDown,
+    EndWaits,
     FencingFailed,
     NodeDown,
     NodeFenced,
@@ -195,6 +197,8 @@ Update = (
     | NodeUp
     | NodeDown
     | NodeFenced
+    | EndWaits
+    | AdoptDefaults
     | FencingFailed
     | CancelFencing
     | ReportUnfencing

@@ -86,3 +86,9 @@ class RecordUndo:
 
     event: int
     partial: bool = False
+
+
+@tagged("AdoptDefaults")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AdoptDefaults:
+    """Give the objects from before an upgrade the defaults of the cluster's functional level."""

@@ -41,6 +41,17 @@ class NodeDown:
     """The node is only silent and may return, so its groups wait for their FailoverDelay."""
     fence: bool = False
     """The node has not reported that it runs nothing, so it is still to be fenced."""
+    waits_ms: Mapping[GroupId, int] = field(default_factory=dict)
+    """The waits of its groups with ``FailoverDelay=measured``."""
+
+
+@tagged("EndWaits")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EndWaits:
+    """A node that is down has shown that it will not resume its groups, so they stop waiting for it."""
+
+    node: NodeId
+    incarnation: int
 
 
 @tagged("NodeFenced")
@@ -51,6 +62,8 @@ class NodeFenced:
     node: NodeId
     incarnation: int
     because: str
+    duration_ms: int = 0
+    """How long the device took."""
 
 
 @tagged("FencingFailed")

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.resources.starts import StartRecord
 from clussvc.model.states import ResourceState
 from clussvc.model.tags import tagged
 
@@ -44,3 +46,4 @@ class ReportStates:
     incarnation: int
     lines: tuple[ResourceStatus, ...]
     failures: tuple[ResourceFailure, ...] = ()
+    starts: Mapping[ResourceId, StartRecord] = field(default_factory=dict)

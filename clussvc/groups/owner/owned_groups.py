@@ -31,13 +31,14 @@ from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.group_changes import update_groups
 from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX, FailoverTrigger, Sequencer, Step
 from clussvc.groups.owner.serving import follows_group, group_serves
+from clussvc.groups.owner.start_records import automatic_delay_report, begin_start, record_start, unreported_start
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import Suspension, begin_suspension, suspension_limit_ms
 from clussvc.groups.owner.write_through import with_dirsync
 from clussvc.groups.promotion import primary_address, replica_context
 from clussvc.groups.providers import providers_of, with_short_ttl
 from clussvc.groups.switchover import awaits_demotion
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.monitor_messages import (
@@ -130,6 +131,8 @@ class OwnedGroups:
         self._deferred: set[GroupId] = set()
         """Groups that the last step had no time for. The next step examines them first."""
         self._stepped_ms = 0
+        self._has_new_level = False
+        """Whether the functional level was raised, so that the starts measured before may be reported now."""
         self._unreported: set[GroupId] = set()
         """Groups whose current resource states may not be in the replicated log yet."""
         self._last_definitions: dict[GroupId, tuple[Group, list[Resource]]] = {}
@@ -189,6 +192,9 @@ class OwnedGroups:
             self._hand_over_moved()
         if before is not None and (before.checkpoints is not config.checkpoints or before.level != config.level):
             self._note_checkpoints(before, config)
+        if before is not None and before.level != config.level:
+            self._has_new_level = True
+            self.mark_all_dirty()
         if before is not None and before.holds.keys() != config.holds.keys():
             self._respecify(
                 each
@@ -417,9 +423,18 @@ class OwnedGroups:
         sequencer = self._sequencer_of(report.resource)
         if sequencer is not None and self._config is not None:
             resource = self._config.resources.get(report.resource)
+            local = sequencer.locals[report.resource]
+            was_starting = local.state is ResourceState.ONLINE_PENDING
             sequencer.handle_report(report, resource, now_ms, self._is_program)
+            if resource is not None and was_starting and local.state is ResourceState.ONLINE:
+                local.start_record = record_start(self._config, resource, local, self._local)
+                local.start_began_ms = None
             self._note_failures(sequencer, (report.resource, *(resource.depends_on if resource else ())))
             self._dirty.add(sequencer.group)
+
+    def _local(self, resource: ResourceId) -> LocalResource | None:
+        sequencer = self._sequencer_of(resource)
+        return sequencer.locals[resource] if sequencer is not None else None
 
     def _capabilities(self, resource: Resource) -> tuple[Capability, ...]:
         assert self._config is not None
@@ -510,6 +525,7 @@ class OwnedGroups:
         config = self._config
         if config is None:
             return wanted
+        wanted.report_due, self._has_new_level = self._has_new_level, False
         wanted.commands, self._orphans = list(self._orphans), []
         wanted.respecified, self._respecified = self._respecified, []
         if self._migrating:
@@ -536,13 +552,14 @@ class OwnedGroups:
             for command in step.commands:
                 if isinstance(command, BringOnline):
                     sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
+                    begin_start(config, config.resources[command.resource], sequencer.locals[command.resource], now_ms)
             # An unchanged specification is not sent again.
             wanted.respecified += [each.id for each in members if follows_group(config, each) and ready(each.id)]
             wanted.commands += step.commands
             wanted.stable |= step.stable
             wanted.report_due |= step.report_due
-            if group.failover_delay_s == AUTOMATIC_DELAY and sequencer.start_ms not in (None, group.start_ms):
-                wanted.start_times.append(ReportStartTime(group=group_id, start_ms=sequencer.start_ms or 0))
+            if start_time := automatic_delay_report(config, group, sequencer.locals):
+                wanted.start_times.append(start_time)
                 self._dirty.add(group_id)
             if step.next_ms is not None:
                 self._next_ms[group_id] = step.next_ms
@@ -605,7 +622,13 @@ class OwnedGroups:
         if not lines and not failures:
             return None
         lines += self._restarts(config, failures)
-        return ReportStates(node=self._node, incarnation=incarnation, lines=tuple(lines), failures=failures)
+        starts = {}
+        for line in lines:
+            if record := unreported_start(config, config.resources[line.resource], self._local(line.resource)):
+                starts[line.resource] = record
+        return ReportStates(
+            node=self._node, incarnation=incarnation, lines=tuple(lines), failures=failures, starts=starts
+        )
 
     def _restarts(self, config: Config, failures: Iterable[ResourceFailure]) -> list[ResourceStatus]:
         """Return the states of failed resources that were restarted before their failure could be reported.
@@ -629,7 +652,7 @@ class OwnedGroups:
                 if known is None or known.group != sequencer.group:
                     continue
                 state, detail = local.reported_state
-                if (known.state, known.detail) != (state, detail):
+                if (known.state, known.detail) != (state, detail) or unreported_start(config, known, local):
                     lines.append(ResourceStatus(resource=resource_id, state=state, detail=detail))
                     if len(lines) >= limit:
                         return lines

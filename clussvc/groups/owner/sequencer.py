@@ -94,9 +94,6 @@ class Sequencer:
         self.epoch = epoch
         self._capabilities = capabilities
         self.released = False
-        self.start_ms: int | None = None
-        """How long the last start took, from the first command until every wanted resource was online."""
-        self._starting_since_ms: int | None = None
         self._arrived = False
         self.locals: dict[ResourceId, LocalResource] = {}
         self._streaks = streaks if streaks is not None else {}
@@ -232,7 +229,6 @@ class Sequencer:
         # monitor has cleaned up. Do not start its dependents. Dependents that are already running wait for that report.
         uncertain = blocked_by(stopping | unready, resources) if unready else unsupported
         starting, dependents = wanted & offline, _dependents(resources, wanted - unsupported)
-        self._time_start(wanted, starting, now_ms)
         self._add_deleted_dependents(dependents, deletions)
         restarting = blocked_by({resource.id for resource in resources if resource.restarting}, resources)
         stop_order = self._stop_order(resources, wanted, dependents)
@@ -313,15 +309,6 @@ class Sequencer:
                 local.reset_failures()
         spare = self._dispensable(self._lost()) | idle
         step.failover_requests = [each for each in step.failover_requests if each.resource not in spare]
-
-    def _time_start(self, wanted: set[ResourceId], starting: set[ResourceId], now_ms: int) -> None:
-        """Measure a start from nothing running to everything online. One during which a resource fails is ignored."""
-        if not wanted or any(self.locals[each].state is ResourceState.FAILED for each in starting):
-            self._starting_since_ms = None
-        elif all(local.stopped for local in self.locals.values()):
-            self._starting_since_ms = now_ms
-        elif not starting and self._starting_since_ms is not None:
-            self.start_ms, self._starting_since_ms = now_ms - self._starting_since_ms, None
 
     def _track_unproven(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
         """Track the resources that have not yet run with their current properties (see :mod:`.unproven`), and report

@@ -54,7 +54,7 @@ def _own_limit_ms(config: Config, group: Group) -> int:
     if config.level < SUSPENSION_LEVEL or not group.suspend_timeout_s or disk_obstacle(config, group):
         return 0
     delay_ms = AUTOMATIC_DELAY_MS_MAX if group.failover_delay_s == AUTOMATIC_DELAY else group.failover_delay_s * 1_000
-    return max(group.suspend_timeout_s * 1_000, delay_ms + RETURN_MS if delay_ms else 0)
+    return max(group.suspend_timeout_s * 1_000, delay_ms + RETURN_MS if delay_ms > 0 else 0)
 
 
 @dataclass(slots=True, kw_only=True)

@@ -81,7 +81,7 @@ def coordinate(
     - ``own_request``: this node's boot and attempt numbers while it is itself waiting to be admitted.
     - ``reported_version``, ``decision``: this node's announced voters version, and the witness's decision if known.
     - ``unfit``, ``excluded``: the nodes that are neither admitted nor given groups, or that must leave, with reasons.
-    - ``fenced``, ``unstarted``: the updates that result from fencing; the groups whose owners have started nothing.
+    - ``fenced``, ``unstarted``: the results of fencing and ended waits; the groups whose owners have started nothing.
     - ``uptime``, ``down_ms``: how long the nodes have been up or down, for FailbackDelay and FailoverDelay.
     - ``plan_due``: False skips the planner, which is unnecessary while the configuration is unchanged.
     """

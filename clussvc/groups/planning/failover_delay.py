@@ -2,14 +2,19 @@
 
 The wait begins when the owner is declared down for its silence. Every node measures it on its own clock, so a new
 coordinator already knows how long a group has waited. There is no wait if the owner is known to have stopped.
+:mod:`clussvc.recovery.waits` chooses the duration unless an administrator has.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Group, Node, failover_delay_ms
 from clussvc.model.ids import NodeId
+
+READMISSION_MS = 2_000
+"""How much longer a group waits for an owner that answers again. Its resume is then cheaper than any failover."""
 
 
 def describe_delay(group: Group) -> str:
@@ -54,6 +59,12 @@ class DownTimers:
                 same = known is not None and known[0] == node.incarnation
                 self._since[node.id] = known if known is not None and same else (node.incarnation, now_ms)
 
-    def down_ms(self, now_ms: int) -> dict[NodeId, int]:
-        """Return the elapsed time of each node that is down."""
-        return {node: now_ms - since_ms for node, (_, since_ms) in self._since.items()}
+    def down_ms(self, config: Config, table: HeartbeatTable, observer: NodeId, now_ms: int) -> dict[NodeId, int]:
+        """Return the elapsed time of each node that is down, less READMISSION_MS for one that is returning."""
+        lease_ms = config.timing.lease_ms
+        elapsed_ms = {}
+        for node, (_, since_ms) in self._since.items():
+            heartbeat = table.last(node) if table.unheard_ms(node, now_ms) <= lease_ms else None
+            is_returning = heartbeat is not None and heartbeat.receives(observer, lease_ms)
+            elapsed_ms[node] = max(0, now_ms - since_ms - (READMISSION_MS if is_returning else 0))
+        return elapsed_ms

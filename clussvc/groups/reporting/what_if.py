@@ -34,7 +34,6 @@ from clussvc.global_update.updates import (
 )
 from clussvc.groups.owner.unproven import describe_unproven
 from clussvc.groups.planning.drain import describe_delayed_returns, resume
-from clussvc.groups.planning.failover_delay import describe_delay
 from clussvc.groups.planning.failover_policy import failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.planner import plan
@@ -42,13 +41,14 @@ from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.regroup import next_eviction
-from clussvc.model.config import Config, Group, Node, Resource, failover_delay_ms
+from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.messages import bare_reason
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
 from clussvc.quorum.non_voters import is_non_voter
+from clussvc.recovery.outage import ExpectedOutage
 from clussvc.resource_manager.restart_policy import RestartVerdict, decide
 
 ROUNDS_MAX = 16 + 4 * CHAIN_LENGTH_MAX
@@ -165,6 +165,8 @@ class WhatIf:
     """The groups that would move to a node on which they have recently failed, with that failure."""
     holds: bool = True
     """Whether the remaining nodes would hold quorum."""
+    outages: tuple[ExpectedOutage, ...] = ()
+    """For a simulated failure of nodes, the expected outage of each of their groups."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -254,7 +256,7 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
     what_if = WhatIf(
         event=event,
         quorum=quorum,
-        steps=(*simulation.steps, *_failover_delays(config, hypothesis)),
+        steps=tuple(simulation.steps),
         changes=changes,
         unchanged=_count(config) - len(changes),
         blocked=tuple(
@@ -272,15 +274,6 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         blocked={one.group: one.because for one in final.blocked},
         started=tuple(simulation.started),
     )
-
-
-def _failover_delays(config: Config, hypothesis: Hypothesis) -> Iterator[str]:
-    """Name the groups that would wait for the failed nodes before they move."""
-    lost = hypothesis.nodes if isinstance(hypothesis, NodesDie) else ()
-    for node in (hypothesis.node,) if isinstance(hypothesis, NodeDies) else lost:
-        for group in filter(failover_delay_ms, config.groups_owned_by(node)):
-            wait = f"{describe_delay(group)} for {config.node_name(node)} to return"
-            yield f"Group {group.name} would first wait {wait} (FailoverDelay)."
 
 
 # --- the event ------------------------------------------------------------------------------------------------------

@@ -118,10 +118,10 @@ class Quantity(NamedTuple):
             raise ValueError(f"{number} needs a unit; write {number}s or {number}ms")
 
     def stored(self, text: str) -> str:
-        """Convert a typed value. Raises ValueError. Hexadecimal numbers and ``auto`` are left to the service."""
+        """Convert a typed value. Raises ValueError. Hexadecimal numbers and keywords are left to the service."""
         if self.unset and text.strip().casefold() == self.unset:
             return "-1"
-        if self.unit and not text.strip().casefold().startswith(("0x", "auto")):
+        if self.unit and not text.strip().casefold().startswith(("0x", "auto", "measured")):
             return str(parse(text, self.unit))
         return text
 
@@ -132,7 +132,7 @@ COMMON: Final[Mapping[str, Quantity]] = {
     name.casefold(): quantity
     for names, quantity in (
         ("MinimumLease MaximumLease", Quantity("ms")),
-        ("RestartPeriod PendingTimeout Timeout", Quantity("ms", usually_seconds=True)),
+        ("RestartPeriod PendingTimeout Timeout RecoveryTime", Quantity("ms", usually_seconds=True)),
         ("LooksAlivePollInterval IsAlivePollInterval", Quantity("ms", "default", usually_seconds=True)),
         ("RetryPeriodOnFailure", Quantity("ms", "backoff", usually_seconds=True)),
         ("TimingQuietPeriod QuarantinePeriod QuarantineDuration", Quantity("s")),

@@ -20,11 +20,13 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import ClassVar, Final
 
+from clussvc.compat.replay_backlog import describe_backlog
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.replication.rules.acknowledgers import Acknowledgers
+from clussvc.replication.rules.backlog import Backlogs
 from clussvc.replication.rules.durability import CommitRule, SyncSet, commit_rule, eligible, next_step
 from clussvc.replication.rules.replica_lag import Observation, ReplicationProgress, ReplicaTracker
 from clussvc.replication.rules.statuses import Wording, replica_statuses
@@ -89,6 +91,7 @@ class SyncSetKeeper(ABC):
         """The in-sync replicas that may lack commits for that reason, until they have left the set."""
         self._progress = ReplicationProgress()
         self._replay: dict[str, tuple[int, int]] = {}
+        self._backlogs = Backlogs()
         self._alerts = ReplicaAlerts(resource)
         self._statuses: list[ReplicaStatus] = []
         self._recorded: WalPosition | None = None
@@ -244,9 +247,13 @@ class SyncSetKeeper(ABC):
             late={node: replayed for node, (_, replayed) in self._replay.items() if replayed < due},
             excluded=self._alerts.excluded,
         )
-        self._statuses = list(statuses)
+        self._statuses = [self._with_backlog(status) for status in statuses]
         self._report()
         self._alerts.check_replay(self._replay, self.wording, monotonic_ms())
+
+    def _with_backlog(self, status: ReplicaStatus) -> ReplicaStatus:
+        backlog_ms = 0 if status.node in self._alerts.excluded else self._backlogs.of(status.node)
+        return replace(status, words=status.words + describe_backlog(backlog_ms)) if backlog_ms >= 100 else status
 
     def _report(self) -> None:
         self._recorded = self.floor()
@@ -302,6 +309,7 @@ class SyncSetKeeper(ABC):
             for replica in observed.replicas
             if replica.replayed is not None
         }
+        self._backlogs.sample(self._replay, now_ms)
         if self._mark is None:
             self._mark = observed.written
         if self._was_bypassed:

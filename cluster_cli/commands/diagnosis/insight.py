@@ -12,7 +12,7 @@ from clussvc.compat.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, flag, option, query
 from cluster_cli.commands.kinds import NODE, TEXT, Amount, Word
-from cluster_cli.commands.preview import describe_consequences, paragraphs
+from cluster_cli.commands.preview import describe_consequences, expected_outages, paragraphs
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
@@ -69,10 +69,10 @@ def explain(session: Session, name: str, problems: Sequence[str] = (), *, with_o
     candidates = ("Nodes, in order of preference:", [one["words"] for one in data["candidates"]])
     owner = data["owner"] if with_owner else ""
     first = [line for line in (owner, data["because"], data["next"]) if line and line not in problems]
+    outage = ("Expected outage:", [data["outage"]["text"]] if data.get("outage") else [])
+    parts = [("", list(problems)), ("", first), outage, candidates, ("Policies:", data["policies"])]
     return Screen(
-        text=paragraphs([], [("", list(problems)), ("", first), candidates, ("Policies:", data["policies"])]).lstrip(
-            "\n"
-        ),
+        text=paragraphs([], parts).lstrip("\n"),
         data={**data, **({"trouble": problems} if problems else {})},
     )
 
@@ -120,9 +120,12 @@ def _any(session: Session, kind: str) -> Screen:
     data = session.call(api.cluster.any_may_fail(kind))
     if data["safe"]:
         text = f"The cluster tolerates the failure of any one {kind}: everything would be online again on the others."
-        return Screen(text="\n".join([text, *data.get("unchecked", ())]), data=data)
+        return Screen(text=paragraphs([text, *data.get("unchecked", ())], [expected_outages(data)]), data=data)
     return Screen(
-        text=paragraphs([f"The cluster does not tolerate every {kind} failure:"], [("", data["because"])]), data=data
+        text=paragraphs(
+            [f"The cluster does not tolerate every {kind} failure:"], [("", data["because"]), expected_outages(data)]
+        ),
+        data=data,
     )
 
 

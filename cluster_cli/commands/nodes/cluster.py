@@ -85,6 +85,16 @@ def upgrade_status(session: Session) -> Screen:
     return Screen(text="\n".join([*rows, "", *(steps if reply["steps"] else over)]), data=reply)
 
 
+@change("upgrade defaults")
+def adopt_defaults(session: Session) -> Screen:
+    """Give the groups from before an upgrade the defaults of new ones. Nothing restarts.
+
+    A FailoverDelay of 0 becomes 'measured', unless it was set after 'cluster upgrade finish'.
+    """
+    session.change(api.cluster.adopt_defaults())
+    return common.done("Groups without a FailoverDelay of their own now wait about as long as a failover would cost.")
+
+
 @change("upgrade finish")
 def finish_upgrade(session: Session) -> Screen:
     """Raise the functional level once all nodes run this release. This cannot be undone."""

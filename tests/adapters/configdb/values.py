@@ -30,6 +30,7 @@ from clussvc.model.resources.deployments import DrainedHost, Revision, RolloutMa
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.resources.resource_type import TypeFault
+from clussvc.model.resources.starts import StartRecord
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import MoveCause, ResourceState, StartWait
 
@@ -82,6 +83,7 @@ def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStr
     return st.builds(cls, **drawn, **given)
 
 
+_BY_TYPE["StartRecord | None"] = st.none() | every_field(StartRecord)
 _BY_TYPE["Mapping[str, TypeFault]"] = st.dictionaries(KEYS, every_field(TypeFault), max_size=2)
 _BY_TYPE["tuple[Interface, ...]"] = st.lists(every_field(Interface), max_size=2).map(tuple)
 _BY_TYPE["tuple[ReplicaStatus, ...]"] = st.lists(every_field(ReplicaStatus), max_size=2).map(tuple)

@@ -6,6 +6,7 @@ import pytest
 
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.server import AdminServer
+from clussvc.model.config import Config
 from cluster_cli.inputs.documents import parse_yaml
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, Cluster, cluster
@@ -88,5 +89,5 @@ def test_a_malformed_file_is_refused(cluster, text, message):
 
 def test_a_default_that_an_upgrade_changes_is_not_omitted():
     short = without_defaults({"cluster": {"TimingProfile": "lan"}})
-    assert with_defaults(short, 2)["cluster"]["TimingProfile"] == "lan"
-    assert "MinimumLease" not in with_defaults(short, 1)["cluster"]
+    assert with_defaults(short, Config(cluster="c", name="C", level=2))["cluster"]["TimingProfile"] == "lan"
+    assert "MinimumLease" not in with_defaults(short, Config(cluster="c", name="C", level=1))["cluster"]

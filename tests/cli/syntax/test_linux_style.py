@@ -126,6 +126,7 @@ availability show --since 7d
 version
 upgrade status
 upgrade finish
+upgrade defaults
 rename DEMO2
 clusters
 lookup 1069

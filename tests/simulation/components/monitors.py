@@ -58,6 +58,9 @@ class Behaviour:
     """The behaviour of resources, on all nodes or on some. Times are ranges in milliseconds."""
 
     start_ms: tuple[float, float] = (5, 60)
+    own_start_ms: dict[ResourceId, int] = field(default_factory=dict)
+    """Resources whose start takes exactly this long instead."""
+    online_detail: dict[ResourceId, str] = field(default_factory=dict)
     stop_ms: tuple[float, float] = (5, 40)
     terminate_ms: tuple[float, float] = (1, 50)
     fails: dict[ResourceId, set[NodeId]] = field(default_factory=dict)
@@ -454,10 +457,12 @@ class SimMonitor:
             if not started:
                 self._broken.add(resource)
             state = ResourceState.ONLINE if started else ResourceState.FAILED
-            detail = "" if started else "this node is not in the subnet" if foreign else "it would not start"
+            failure = "this node is not in the subnet" if foreign else "it would not start"
+            detail = environment.behaviour.online_detail.get(resource, "") if started else failure
             self._report(ResourceReported(resource=resource, epoch=command.epoch, state=state, detail=detail))
 
-        self._later(environment.behaviour.start_ms, done)
+        own_ms = environment.behaviour.own_start_ms.get(resource)
+        self._later((own_ms, own_ms) if own_ms else environment.behaviour.start_ms, done)
 
     def _resume(self, command: ResumeResource) -> None:
         resource, environment, behaviour = command.resource, self._environment, self._environment.behaviour

@@ -105,7 +105,7 @@ FENCING_MUTATIONS: tuple[Mutation, ...] = (
         "tie broken for a short gap",
         "The tie-breaker ignores FencingDelay.",
         _short_split,
-        (fence_tie_breaker, "patience_ms", lambda *_: 0),
+        (fence_tie_breaker, "tie_patience_ms", lambda *_: 1_000),
         nodes=2,
     ),
     _mutation(

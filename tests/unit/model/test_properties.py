@@ -129,6 +129,7 @@ def test_group_listing_matches_mscs() -> None:
         ("S", "FailoverDelay", "0"),
         ("D", "SuspendTimeout", 60),
         ("D", "MinHealthyTime", 10),
+        ("D", "RecoveryTime", 0),
         ("S", "FailoverOrder", "next"),
         ("S", "FailoverFollows", ""),
         ("D", "Priority", 2000),

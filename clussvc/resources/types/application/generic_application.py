@@ -16,7 +16,7 @@ from typing import Any, ClassVar, Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.config_files import files_in
-from clussvc.model.user_input.programs import ENVIRONMENT, RELOAD_SIGNAL
+from clussvc.model.user_input.programs import ENVIRONMENT, LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resource_manager.value_rules import check_absolute
@@ -150,6 +150,10 @@ class GenericApplication(ResourceType):
         )
         self.stop_during_start = "offline"
         self._checks.start(values)
+
+    def start_proves_readiness(self) -> bool:
+        """Return whether the start has waited for a check."""
+        return any(self.resource.properties.get(name) for name in (READINESS_CHECK, LIVENESS_CHECK))
 
     def reload_program(self) -> None:
         """Write the files and send the reload signal."""

@@ -33,7 +33,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.model.user_input.programs import RELOAD_SIGNAL, SECRET_ENVIRONMENT
+from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL, SECRET_ENVIRONMENT
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort
 from clussvc.resource_manager.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.paths import private_run_directory
@@ -248,6 +248,11 @@ class Container(ServerType):
         self.resource.remember({"marks": [self._id, *([layer] if layer.startswith("/") else [])]})
         settings.limit_resources(self.resource)
         self._attached = self.resource.start_process([*PODMAN, "start", "--attach", self._id])
+
+    def start_proves_readiness(self) -> bool:
+        """Return whether the start has waited for a check or a port."""
+        has_check = any(self.text(name) for name in (READINESS_CHECK, LIVENESS_CHECK, "HealthCommand"))
+        return has_check or bool(self.number("Port"))
 
     def reload_program(self) -> None:
         """Write the files and send the reload signal."""

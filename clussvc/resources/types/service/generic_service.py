@@ -212,6 +212,10 @@ class GenericService(ResourceType):
             return INIT_SCRIPT_OBSTACLE
         return SystemdUnit(str(values.get("ServiceName") or "").strip(), _run, _log).suspension_obstacle()
 
+    def start_proves_readiness(self) -> bool:
+        """Return False for a unit that systemd reports as started as soon as its process exists."""
+        return self._unit is None or self._unit.reports_readiness
+
     def running_suspension_obstacle(self) -> str:
         """Use the settings that the unit had at its start."""
         return self._unit.suspension_obstacle() if self._unit is not None else INIT_SCRIPT_OBSTACLE

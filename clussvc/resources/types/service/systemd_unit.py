@@ -193,6 +193,11 @@ class SystemdUnit:
         journal = self._systemctl.recent_journal(unit.id) or output
         return f"{text}. Its journal: {journal}" if journal else f"{text}; see journalctl -u {unit.id}"
 
+    @property
+    def reports_readiness(self) -> bool:
+        """Whether the started services tell systemd when they are ready."""
+        return not any(unit.type in ("simple", "exec", "idle") for unit in self._active_units.values())
+
     # --- suspension -----------------------------------------------------------------------------------------------
 
     def suspension_obstacle(self) -> str:

@@ -5,7 +5,6 @@ from dataclasses import replace
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.status import group_summary
-from clussvc.groups.reporting.what_if import NodeDies, simulate
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Node
 
 NODE = {"addresses": ("192.0.2.1",), "port": 1, "up": True, "voter": True, "joining": False}
@@ -31,11 +30,3 @@ def test_the_explanation_gives_the_current_value_of_auto():
     measured = config(replace(SQL, failover_delay_s=AUTOMATIC_DELAY, start_ms=5_200))
 
     assert "silent owner for 5.2 s" in " ".join(explain_group(measured, "sql", now_ms=0).policies)
-
-
-def test_a_simulation_mentions_the_wait_for_the_owner_only():
-    def steps(node):
-        return " ".join(simulate(config(), NodeDies(node=node), now_ms=0).steps)
-
-    assert "SQL would first wait 20 s for N1" in steps(1)
-    assert "wait" not in steps(2)

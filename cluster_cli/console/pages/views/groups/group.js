@@ -13,6 +13,7 @@ import { runningCard } from "../cluster/operations.js";
 import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
 import { dependenciesCard } from "./dependencies.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
+import { outageCard } from "./outage.js";
 import { packageParts } from "./packages.js";
 import { revisionsCard } from "./revisions.js";
 import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
@@ -120,7 +121,10 @@ async function explanations(name) {
     ["Policies in effect", placement.policies],
   ];
   const lastOutage = sentences(outage, (line) => withUndo(line, outage.actions?.[line]));
-  return columns(card("Placement", sentences({ parts })), card("Last outage", lastOutage));
+  return [
+    outageCard(placement.outage),
+    columns(card("Placement", sentences({ parts })), card("Last outage", lastOutage)),
+  ];
 }
 
 // Validation queries every node, so it runs only on request, and once for a group that is offline, such as a new one.

@@ -1,0 +1,230 @@
+"""Predicted recovery times (RTO): each group's expected outage if its node crashes, and the parts of it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from clussvc.constraints.capacity import needs_permission
+from clussvc.constraints.dependencies import firm_providers, is_wanted
+from clussvc.global_update.result import with_node
+from clussvc.groups.planning.placement import rejection
+from clussvc.groups.promotion import is_leadership
+from clussvc.groups.readiness import unready_nodes
+from clussvc.groups.reporting.what_if import NodesDie, Projection, project, quorum_outlook
+from clussvc.membership.fence_levels import fence_levels
+from clussvc.model.config import Config, Group
+from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.messages import bare_reason
+from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.states import ResourceState
+from clussvc.recovery import fencing
+from clussvc.recovery.outage import ExpectedOutage
+from clussvc.recovery.starts import started_resources, unchecked_programs, unmeasured_resources
+from clussvc.recovery.waits import SILENCE_MS_MAX, WaitReason, backlog_ms, waits_in
+
+UNKNOWNS_MAX: Final = 3
+_WAIT_REASONS: Final = {
+    WaitReason.SET: "its FailoverDelay says so",
+    WaitReason.CHEAP: "its failover is quick, as far as it was measured",
+    WaitReason.COST: "a failover would cost about as much",
+    WaitReason.LIMIT: f"no group waits beyond {SILENCE_MS_MAX // 1_000} s of silence unless FailoverDelay is set",
+    WaitReason.RECOVERY_TIME: "its RecoveryTime, or that of a dependent group, leaves no more",
+    WaitReason.SUSPEND_TIMEOUT: "its SuspendTimeout ends then",
+    WaitReason.NOT_SUSPENDABLE: "it cannot be suspended now, and would have to restart anyway",
+    WaitReason.PROVIDER: "a group that it depends on does the same",
+    WaitReason.INSTANCE: "no other node would start this instance",
+}
+
+
+def seconds(duration_ms: int) -> str:
+    """Format a predicted duration."""
+    return f"{duration_ms / 1000:.1f} s"
+
+
+class Loss:
+    """The outages that the crash of some nodes would cause."""
+
+    def __init__(self, config: Config, nodes: Sequence[NodeId], now_ms: int) -> None:
+        self._config = config
+        self._nodes = tuple(nodes)
+        self._now_ms = now_ms
+        self._waits = waits_in(config)
+        self._without = config
+        for node in nodes:
+            self._without = with_node(self._without, replace(config.nodes[node], up=False))
+        self._quorum_holds, self._quorum = quorum_outlook(self._without)
+        self._projection: Projection | None = None
+        self._outages: dict[GroupId, ExpectedOutage] = {}
+        self._fenced: dict[NodeId, tuple[int, int]] = {}
+
+    def outages(self) -> tuple[ExpectedOutage, ...]:
+        """Return the outage of each group that runs only on these nodes."""
+        owned = (group for node in self._nodes for group in self._config.groups_owned_by(node))
+        return tuple(self.outage_of(group) for group in owned if self.interrupts(group))
+
+    def interrupts(self, group: Group) -> bool:
+        """Return whether an owned group should run, and no other instance of it would go on serving."""
+        config = self._config
+        siblings = config.instances_of(group.instance_of) if group.instance_of and self._quorum_holds else ()
+        for sibling in siblings:
+            states = {resource.state for resource in started_resources(config, sibling)}
+            if sibling.owned not in self._nodes and states == {ResourceState.ONLINE}:
+                return False
+        return is_wanted(config, group)
+
+    def outage_of(self, group: Group) -> ExpectedOutage:
+        """Return the outage of a group that one of the nodes owns."""
+        if group.id not in self._outages:
+            outage = self._predict(group)
+            self._outages[group.id] = replace(outage, text=_describe(outage))
+        return self._outages[group.id]
+
+    def _predict(self, group: Group) -> ExpectedOutage:
+        config = self._config
+        assert group.owned is not None
+        detection_ms = config.timing.down_after_ms()
+        wait_ms, fencing_ms = self._wait_and_fencing_ms(group, group.owned)
+        assigned_ms = detection_ms + wait_ms + fencing_ms
+        replay_ms = max(0, backlog_ms(config, group) - assigned_ms)
+        providers = [self.outage_of(other) for other in firm_providers(config, group) if other.owned in self._nodes]
+        begins_ms = max([assigned_ms + replay_ms, *(provider.total_ms or 0 for provider in providers)])
+        total_ms = begins_ms + self._waits.start_ms(group)
+        obstacle = self._obstacle(group, group.owned)
+        unknowns = [*self._unknowns(group, group.owned), *(text for other in providers for text in other.unknowns)]
+        return ExpectedOutage(
+            group=group.name,
+            node=config.node_name(group.owned),
+            detection_ms=detection_ms,
+            wait_ms=wait_ms,
+            fencing_ms=fencing_ms,
+            backlog_ms=replay_ms,
+            start_ms=total_ms - assigned_ms - replay_ms,
+            total_ms=None if obstacle else total_ms,
+            obstacle=obstacle,
+            unknowns=tuple(dict.fromkeys(unknowns))[:UNKNOWNS_MAX],
+            wait_reason=self._waits.of(group).reason,
+            recovery_time_ms=group.recovery_time_ms,
+            misses_recovery_time=bool(group.recovery_time_ms and (obstacle or total_ms > group.recovery_time_ms)),
+        )
+
+    def _wait_and_fencing_ms(self, group: Group, node: NodeId) -> tuple[int, int]:
+        config = self._config
+        is_common = config.level < STARTS_LEVEL and bool(fence_levels(config, node))
+        if not is_common and not fencing.failover_awaits_fence(config, node):
+            return self._waits.of(group).duration_ms, 0
+        if node not in self._fenced:
+            self._fenced[node] = _common_wait_and_fencing_ms(config, node)
+        return self._fenced[node]
+
+    def _unknowns(self, group: Group, node: NodeId) -> Iterator[str]:
+        config = self._config
+        if config.level < STARTS_LEVEL:
+            yield f"starts are recorded only from functional level {STARTS_LEVEL} on"
+            return
+        for resource in unchecked_programs(config, group):
+            yield f"{resource.name} has no readiness check, so the cluster cannot know when it serves"
+        for resource in unmeasured_resources(config, group):
+            step = "promotion" if is_leadership(config, resource) else "start"
+            yield f"the {step} of {resource.name} has not been measured yet, which a move of the group does"
+        if fencing.failover_awaits_fence(config, node) and not fencing.device_duration_ms(config, node):
+            yield "no node has been fenced yet, so the duration of the fence device is unknown"
+
+    def _obstacle(self, group: Group, node: NodeId) -> str:
+        """Return why the group would not recover by itself. Only the cases that need the planner run it."""
+        config = self._config
+        if not self._quorum_holds:
+            return self._quorum.rstrip(".")
+        if fencing.failover_awaits_fence(config, node) and not fence_levels(config, node):
+            return f"{config.node_name(node)} has a disabled fence device in every level"
+        if reason := maintenance_reason(config, group):
+            return f"the {reason}"
+        resources = list(config.resources_of(group.id))
+        unready = unready_nodes(config, resources)
+        targets = (other for other in config.nodes if other not in unready)
+        if not _is_constrained(config, group) and any(not rejection(self._without, resources, to) for to in targets):
+            return ""
+        if self._projection is None:
+            self._projection = project(config, NodesDie(nodes=self._nodes, what=""), now_ms=self._now_ms)
+        if group.id in self._projection.blocked:
+            return bare_reason(self._projection.blocked[group.id])
+        target = self._projection.config.groups.get(group.id, group).owned
+        return "no other node would take it" if target is None else unready.get(target, "")
+
+
+def _is_constrained(config: Config, group: Group) -> bool:
+    return needs_permission(config, group) or group.instance_of is not None or group.site_failover != "automatic"
+
+
+def _common_wait_and_fencing_ms(config: Config, node: NodeId) -> tuple[int, int]:
+    wait_ms = fencing.fencing_delay_ms(config, node)
+    if not fencing.failover_awaits_fence(config, node):
+        return wait_ms, 0
+    patience_ms = fencing.tie_patience_ms(config) if fencing.breaks_tie(config) else fencing.patience_ms(config, node)
+    off_ms = patience_ms + fencing.fence_duration_ms(config, node)
+    return wait_ms, max(0, off_ms - config.timing.down_after_ms() - wait_ms)
+
+
+def expected_outages(config: Config, groups: Sequence[Group], now_ms: int) -> dict[GroupId, ExpectedOutage]:
+    """Return each group's outage for the loss of its own node. That of a parallel group is its last instance's."""
+    losses: dict[NodeId, Loss] = {}
+    outages: dict[GroupId, ExpectedOutage] = {}
+    for group in groups:
+        for member in config.instances_of(group.id) or [group]:
+            if member.owned is None:
+                continue
+            if member.owned not in losses:
+                losses[member.owned] = Loss(config, [member.owned], now_ms)
+            if losses[member.owned].interrupts(member):
+                outages[group.id] = losses[member.owned].outage_of(member)
+                break
+    return outages
+
+
+def groups_with_recovery_time(config: Config) -> list[Group]:
+    """Return the groups for which an administrator has declared one."""
+    return [group for group in config.groups.values() if group.recovery_time_ms and group.instance_of is None]
+
+
+def parts_of(outage: ExpectedOutage) -> dict[str, int]:
+    """Return the milliseconds of each part by its name, in their order."""
+    return {
+        "detection": outage.detection_ms,
+        "wait": outage.wait_ms,
+        "fencing": outage.fencing_ms,
+        "backlog": outage.backlog_ms,
+        "start": outage.start_ms,
+    }
+
+
+def describe_duration(outage: ExpectedOutage) -> str:
+    """Return the words that follow the group's name: how long it would be down, and why."""
+    if outage.total_ms is None:
+        return f"would not recover by itself: {outage.obstacle}"
+    parts = ", ".join(f"{name} {seconds(part_ms)}" for name, part_ms in parts_of(outage).items())
+    return f"would be down for {'at least' if outage.unknowns else 'about'} {seconds(outage.total_ms)} ({parts})"
+
+
+def _describe(outage: ExpectedOutage) -> str:
+    text = f"Without {outage.node}, {outage.group} {describe_duration(outage)}."
+    if outage.unknowns and not outage.obstacle:
+        text += f" It may take longer: {'; '.join(outage.unknowns)}."
+    if outage.recovery_time_ms:
+        verb = "misses" if outage.misses_recovery_time else "may meet" if outage.unknowns else "meets"
+        text += f" That {verb} its RecoveryTime of {outage.recovery_time_ms / 1000:g} s."
+    return text
+
+
+def describe_own_wait(config: Config, group: Group) -> str:
+    """Return a sentence on how long a group with ``FailoverDelay=measured`` would wait for its owner, and why."""
+    assert group.owned is not None
+    if fencing.failover_awaits_fence(config, group.owned):
+        wait_ms = fencing.fencing_delay_ms(config, group.owned)
+        return (
+            f"It fails over once its owner is fenced, so it shares the wait of that node's groups: {seconds(wait_ms)}."
+        )
+    wait = waits_in(config).of(group)
+    how_long = f"waits {seconds(wait.duration_ms)}" if wait.duration_ms else "does not wait"
+    return f"It {how_long} for a silent owner, because {_WAIT_REASONS[wait.reason]} (FailoverDelay is measured)."

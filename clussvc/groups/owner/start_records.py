@@ -1,0 +1,89 @@
+"""Turns the start of a resource on this node into the record from which failover costs are computed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from clussvc.compat.replay_backlog import backlog_ms_in
+from clussvc.compat.replica_status import durability_remark
+from clussvc.global_update.instances import replicas_of
+from clussvc.global_update.updates import ReportStartTime
+from clussvc.groups.owner.suspension import disk_obstacle
+from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
+from clussvc.model.ids import ResourceId
+from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, STARTS_LEVEL, StartRecord
+from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.recovery.starts import longest_path_ms, started_resources
+from clussvc.replication.rules.exclusions import has_modes
+from clussvc.resource_manager.state_machine import LocalResource
+
+FindLocal = Callable[[ResourceId], LocalResource | None]
+
+
+def begin_start(config: Config, resource: Resource, local: LocalResource, now_ms: int) -> None:
+    """Begin to measure a start."""
+    if local.check_failure is None:
+        local.start_began_ms = now_ms if _resembles_failover(config, resource) else None
+    # Otherwise a health check is retried. Before its first pass it still waits for its service to start, so the time
+    # keeps running. After that, a pass says nothing about the start.
+
+
+def _resembles_failover(config: Config, resource: Resource) -> bool:
+    """Return whether a start that begins now says how long a failover takes.
+
+    A replicated database also creates its data or starts its server, unless it takes over from another primary. The
+    replay of a backlog is predicted separately.
+    """
+    if not has_modes(config, resource):
+        return True
+    group = config.groups[resource.group]
+    here = config.node_name(group.owner)
+    others = [status for status in resource.standings if status.node != here]
+    has_backlog = any(backlog_ms_in(status.words) for status in resource.standings if status.node == here)
+    takes_over = any(durability_remark(status.words) is not None for status in others)
+    return takes_over and not has_backlog
+
+
+def record_start(config: Config, resource: Resource, local: LocalResource, find_local: FindLocal) -> StartRecord:
+    """Return the record of a resource that has just come online."""
+    instances = (find_local(replica.id) for replica in replicas_of(config, resource))
+    replicas = [replica for replica in instances if replica is not None and replica.state is ResourceState.ONLINE]
+    is_refused = any(NOT_SUSPENDABLE in running.detail.split() for running in (local, *replicas))
+    record = replace(
+        resource.start or StartRecord(),
+        proves_readiness=READINESS_UNKNOWN not in local.detail.split(),
+        is_suspendable=not is_refused and not disk_obstacle(config, config.groups[resource.group]),
+    )
+    if local.start_began_ms is None:
+        return record
+    # In a failover, the replica is already running.
+    began_ms = max([local.start_began_ms, *(replica.online_since_ms for replica in replicas)])
+    duration_ms = max(0, local.online_since_ms - began_ms)
+    if local.start_reason is StateChangeReason.FAILOVER:
+        return replace(record, latest_ms=duration_ms, after_failure_ms=duration_ms)
+    return replace(record, latest_ms=duration_ms, after_failure_ms=0 if resource.unproven else record.after_failure_ms)
+
+
+def unreported_start(config: Config, resource: Resource, local: LocalResource | None) -> StartRecord | None:
+    """Return the record that the configuration lacks, if it can store one."""
+    if local is None or config.level < STARTS_LEVEL or local.start_record == resource.start:
+        return None
+    return local.start_record
+
+
+def automatic_delay_report(
+    config: Config, group: Group, locals_: Mapping[ResourceId, LocalResource]
+) -> ReportStartTime | None:
+    """Return the report of a new start time for ``FailoverDelay=auto``, once the whole group has started here."""
+    if group.failover_delay_s != AUTOMATIC_DELAY:
+        return None
+    resources = started_resources(config, group)
+    durations_ms = {}
+    for resource in resources:
+        record = locals_[resource.id].start_record if resource.id in locals_ else None
+        if record is None:
+            return None
+        durations_ms[resource.id] = record.latest_ms or 0
+    start_ms = longest_path_ms(config, resources, durations_ms)
+    return ReportStartTime(group=group.id, start_ms=start_ms) if resources and start_ms != group.start_ms else None

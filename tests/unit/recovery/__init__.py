@@ -1,0 +1,1 @@
+"""Waits for silent owners, and predicted outages."""
