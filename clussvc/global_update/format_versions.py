@@ -174,7 +174,6 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         "interruptions",
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
-        *("fence_pending", "unfence_failure", "second_copies"),
         *("self_fence_methods", "self_fence_lost", "self_fence_detail"),
         *("fence_pending", "unfence_failure", "second_copies", "fence_ms"),
         *("withheld", "paused_by_patch", "type_faults"),
