@@ -23,6 +23,7 @@ from clussvc.model.config import (
 )
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.reports import Report, Severity
@@ -69,6 +70,7 @@ _BY_TYPE: dict[str, st.SearchStrategy[Any]] = {
     "Mapping[str, PropertyValue]": PRIVATE,
     "Mapping[str, PropertyValue | None]": st.dictionaries(TEXTS, st.none() | VALUES, max_size=2),
     "Mapping[ResourceId, str]": st.dictionaries(KEYS, TEXTS, max_size=2),
+    "InterruptionKind": st.sampled_from(InterruptionKind),
     "MoveCause": st.sampled_from(MoveCause),
     "StartWait": st.sampled_from(StartWait),
     "ResourceState": st.sampled_from(ResourceState),
@@ -88,6 +90,7 @@ _BY_TYPE["Mapping[str, TypeFault]"] = st.dictionaries(KEYS, every_field(TypeFaul
 _BY_TYPE["tuple[Interface, ...]"] = st.lists(every_field(Interface), max_size=2).map(tuple)
 _BY_TYPE["tuple[ReplicaStatus, ...]"] = st.lists(every_field(ReplicaStatus), max_size=2).map(tuple)
 _BY_TYPE["tuple[NodeFailure, ...]"] = st.lists(every_field(NodeFailure), max_size=2).map(tuple)
+_BY_TYPE["tuple[Interruption, ...]"] = st.lists(every_field(Interruption), max_size=2).map(tuple)
 _BY_TYPE["tuple[Revision, ...]"] = st.lists(every_field(Revision, author=every_field(Author)), max_size=2).map(tuple)
 _BY_TYPE["tuple[DrainedHost, ...]"] = st.lists(every_field(DrainedHost), max_size=2).map(tuple)
 _BY_TYPE["RolloutMark | None"] = st.none() | every_field(RolloutMark)
