@@ -81,9 +81,12 @@ AUTO_FROM = 50_000_000
 AGED_FROM = 60_000_000
 """From this seed on, counters and clocks start just below their limits. Half the runs use ``auto``."""
 
+SLOW_STARTS_FROM = 70_000_000
+"""From this seed on, resources start so slowly that their groups wait for silent owners without any setting."""
+
 SEED_BOUNDARIES = (
     1, SEPARATE_FROM, FENCED_FROM, CHANGES_FROM, PARALLEL_FROM, DISK_LEASES_FROM, OUTAGES_FROM, STALLS_FROM, AUTO_FROM,
-    AGED_FROM, AGED_FROM + 10_000_000,
+    AGED_FROM, SLOW_STARTS_FROM, SLOW_STARTS_FROM + 10_000_000,
 )  # fmt: skip
 """A sweep draws equally many seeds from each range between these."""
 
@@ -281,6 +284,8 @@ def run_scenario(scenario: Scenario) -> RunResult:
         or scenario.timing.adaptive
         or scenario.layout is not None,
     ) as world:
+        if scenario.seed >= SLOW_STARTS_FROM:
+            world.behaviour.start_ms = (200, 1_800)
         result = RunResult(scenario=scenario)
         try:
             _ScenarioRunner(world, scenario).run()
@@ -433,7 +438,7 @@ class _ScenarioRunner:
             common = {"FailoverDelay": rng.choice([0, 1, 5, "auto"]), "SuspendTimeout": rng.choice([0, 1, 60, 60, 60])}
             yield SetGroupProperties(group=GroupId(group), common=common)
 
-        for group in groups:
+        for group in groups[1::2] if self._scenario.seed >= SLOW_STARTS_FROM else groups:
             self._world.scheduler.later(
                 rng.uniform(500, 8_000), partial(self._injector.administrator.run, script(group))
             )
