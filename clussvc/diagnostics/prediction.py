@@ -22,15 +22,16 @@ from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.recovery import fencing
 from clussvc.recovery.outage import ExpectedOutage
-from clussvc.recovery.starts import started_resources, unchecked_programs, unmeasured_resources
+from clussvc.recovery.starts import PROMOTION_MS, started_resources, unchecked_programs, unmeasured_resources
 from clussvc.recovery.waits import SILENCE_MS_MAX, WaitReason, backlog_ms, waits_in
+from clussvc.replication.rules.exclusions import has_modes
 
 UNKNOWNS_MAX: Final = 3
 _WAIT_REASONS: Final = {
     WaitReason.SET: "its FailoverDelay says so",
     WaitReason.CHEAP: "its failover is quick, as far as it was measured",
     WaitReason.COST: "a failover would cost about as much",
-    WaitReason.LIMIT: f"no group waits beyond {SILENCE_MS_MAX // 1_000} s of silence unless FailoverDelay is set",
+    WaitReason.LIMIT: f"no group waits beyond {SILENCE_MS_MAX / 1_000:g} s of silence unless FailoverDelay is set",
     WaitReason.RECOVERY_TIME: "its RecoveryTime, or that of a dependent group, leaves no more",
     WaitReason.SUSPEND_TIMEOUT: "its SuspendTimeout ends then",
     WaitReason.NOT_SUSPENDABLE: "it cannot be suspended now, and would have to restart anyway",
@@ -127,8 +128,10 @@ class Loss:
         for resource in unchecked_programs(config, group):
             yield f"{resource.name} has no readiness check, so the cluster cannot know when it serves"
         for resource in unmeasured_resources(config, group):
-            step = "promotion" if is_leadership(config, resource) else "start"
-            yield f"the {step} of {resource.name} has not been measured yet, which a move of the group does"
+            if has_modes(config, resource):
+                yield f"the promotion of {resource.name} counts as {seconds(PROMOTION_MS)} until a move measures it"
+            else:
+                yield f"the start of {resource.name} is unknown until a restart or a move measures it"
         if fencing.failover_awaits_fence(config, node) and not fencing.device_duration_ms(config, node):
             yield "no node has been fenced yet, so the duration of the fence device is unknown"
 

@@ -355,8 +355,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         maximum=3_600,
         form="delay",
         level=2,
-        doc="Seconds to wait for an unreachable owner. measured: about what a failover would cost, up to 9 s. auto: as"
-        " long as the last start took, up to 120 s.",
+        doc="Seconds to wait for an unreachable owner. measured: about what a failover would cost, up to 8.5 s. auto:"
+        " as long as the last start took, up to 120 s.",
     ),
     PropertyDef(
         name="SuspendTimeout",

@@ -418,7 +418,8 @@ class ResourceMonitor(HandleSink):
     def _report_and_log(self, report: MonitorReport) -> None:
         """Send a report of the state table to the service, and add it to the resource's log."""
         if isinstance(report, ResourceReported):
-            self._outputs.logs.log_of(report.resource).mark_state(report.state, report.detail)
+            detail = "" if report.state is ResourceState.ONLINE else report.detail  # That one is for the service.
+            self._outputs.logs.log_of(report.resource).mark_state(report.state, detail)
         elif isinstance(report, ResourceLogged):
             self._add_to_log(report.resource, report.level, report.text)
         self._link.report(report)

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from graphlib import TopologicalSorter
+from typing import Final
 
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.traits import Capability
+from clussvc.replication.rules.exclusions import has_modes
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.known_types import has_capability
+
+PROMOTION_MS: Final = 200
+"""Assumed for a replicated database that has not changed its primary yet."""
 
 
 def started_resources(config: Config, group: Group) -> list[Resource]:
@@ -32,7 +37,12 @@ def expected_start_ms(config: Config, group: Group) -> int:
     """Return how long the group takes from its assignment until it serves, as far as that is known."""
     resources = started_resources(config, group)
     durations_ms = {resource.id: resource.start.expected_ms for resource in resources if resource.start}
-    return longest_path_ms(config, resources, durations_ms) if durations_ms else group.start_ms
+    if not durations_ms:
+        return group.start_ms
+    for resource in resources:
+        if resource.start and resource.start.latest_ms is None and has_modes(config, resource):
+            durations_ms[resource.id] = PROMOTION_MS
+    return longest_path_ms(config, resources, durations_ms)
 
 
 def unmeasured_resources(config: Config, group: Group) -> Iterator[Resource]:

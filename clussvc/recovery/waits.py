@@ -16,7 +16,7 @@ from clussvc.model.config import MEASURED_DELAY, Config, Group, failover_delay_m
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.recovery.starts import expected_start_ms, started_resources
 
-SILENCE_MS_MAX: Final = 9_000
+SILENCE_MS_MAX: Final = 8_500
 """The longest silence for which a group waits, including the detection time."""
 CHEAP_DETECTIONS: Final = 1.5
 """A failover that costs at most this many detection times is not postponed. The bound on the outage holds anyway."""

@@ -96,7 +96,9 @@ class Handle:
 
 def driven(folder: Path, service: Service, **properties: object) -> tuple[EntryPoints, ResourceSlot]:
     pool = CallPool(lambda call, outcome: None, ActiveCalls(folder / "calls"))
-    entry = EntryPoints(service, UndoLog(folder), pool, CheckpointManager(folder, lambda *_: None, bytes))
+    entry = EntryPoints(
+        service, UndoLog(folder), pool, CheckpointManager(folder, lambda *_: None, bytes), can_freeze=lambda: True
+    )
     return entry, ResourceSlot(spec=spec("svc", "fake"), handle=Handle(**properties), instance=service)
 
 

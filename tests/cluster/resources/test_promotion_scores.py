@@ -67,7 +67,8 @@ def test_stale_data_waits_for_an_administrator(cluster, agent):
         assert refused.returncode and "-INFINITY" in refused.stdout + refused.stderr
 
         first.crash()
-        wait_until(lambda: "resource promote" in cluster.command("explain", "LEAD", on=second), "the group waits")
+        wait_until(lambda: "has no owner" in cluster.command("explain", "LEAD", on=second), "the group waits")
+        assert "resource promote" in cluster.command("explain", "LEAD", on=second)
         assert second.cluster("res", "Lead", f"/forceleader:{second.name}").returncode
         assert "replica" == role(second)
 

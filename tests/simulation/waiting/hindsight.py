@@ -11,7 +11,7 @@ from clussvc.model.settings import LAN, auto_timing
 from tests.simulation.components import administrator as admin
 from tests.simulation.world import World
 
-LIMIT_MS = 9_000
+LIMIT_MS = 8_500
 """The documented limit of the wait."""
 STEP_MS = 20
 FOREVER_MS = 10**9

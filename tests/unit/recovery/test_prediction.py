@@ -63,7 +63,7 @@ def test_the_start_is_the_longest_chain_of_what_clients_need():
     ("start_ms", "fields", "silence_ms", "reason"),
     [
         (1_000, {}, 811, "cheap"),
-        (20_000, {}, 9_000, "limit"),
+        (20_000, {}, 8_500, "limit"),
         (20_000, {"failover_delay_s": 0}, 811, "set"),
         (50, {"failover_delay_s": 20, "recovery_time_ms": 1_000}, 20_811, "set"),
         (20_000, {"recovery_time_ms": 25_000}, 2_700, "recovery-time"),
@@ -82,7 +82,7 @@ def test_a_replica_replays_its_backlog_during_the_wait():
     behind = ReplicaStatus(node="N2", fitness=1, words="streams" + describe_backlog(30_000))
     config = cluster(resource("db", 200, in_step=(1, 2), standings=(behind,)), recovery_time_ms=20_000)
 
-    assert (outage(config).backlog_ms, outage(config).total_ms) == (21_000, 30_200)
+    assert (outage(config).backlog_ms, outage(config).total_ms) == (21_500, 30_200)
     assert "speed up the replica" in findings(config)["recovery-time-missed"].next_step
 
 
