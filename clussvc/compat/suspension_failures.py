@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 _BY_CHANCE: Final = re.compile(
-    r"it was |its [\w -]+ was running|the monitor failed: |[\w ]+ did not return in time|suspend failed: "
+    r"it was |its [\w -]+ was running|[\w ]+ failed: |[\w ]+ did not return in time"
     r"|its processes could not be frozen in time"
 )
 
