@@ -10,7 +10,6 @@ from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import firm_providers, is_wanted
 from clussvc.global_update.result import with_node
 from clussvc.groups.planning.placement import rejection
-from clussvc.groups.promotion import is_leadership
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import NodesDie, Projection, project, quorum_outlook
 from clussvc.membership.fence_levels import fence_levels

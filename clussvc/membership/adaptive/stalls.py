@@ -103,4 +103,4 @@ def describe_wait_for_pause(pause_ms: int, *, level: int) -> str:
     fixed = f"A group with FailoverDelay={delay_s} (seconds) waits out such a pause."
     if level < 4:
         return fixed
-    return f"{fixed} With FailoverDelay=auto it waits about as long as its start takes, up to 9 s."
+    return f"{fixed} With FailoverDelay=measured it waits about as long as its start takes, up to 8.5 s."

@@ -7,6 +7,7 @@ from functools import partial
 
 import pytest
 
+from clussvc.core import coordination
 from clussvc.core import links as links_module
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.links import LinkSupervisor
@@ -35,6 +36,12 @@ def endure(case):
     if outcome.rule:
         raise Violation(outcome.rule, outcome.what)
     assert outcome.outage_ms is not None
+
+
+def links_fail_while_the_log_members_lag():
+    """Slow retries keep a change of the log's members pending for long enough to meet the fault."""
+    with broken_by((coordination, "QUICK_CHANGE_PAUSE_MS", 500))():
+        endure(Case(nodes=4, quorum="dynamic", seed=199, cut=((1, 2), (1, 3), (2, 4), (4, 1), (4, 3))))
 
 
 def serving_follower(world):
@@ -202,7 +209,7 @@ MUTATIONS = {
     ),
     "the log comes to depend on a failed link": (
         (LinkSupervisor, "allows_log_members", lambda *_: True),
-        partial(endure, Case(nodes=4, quorum="dynamic", seed=199, cut=((1, 2), (1, 3), (2, 4), (4, 1), (4, 3)))),
+        links_fail_while_the_log_members_lag,
     ),
     "large packets are not tried again": (
         (Network, "send_padding", lambda *_: None),

@@ -49,5 +49,5 @@ def test_the_message_names_what_the_level_offers(stall_ms, level, advice):
 def test_auto_advises_waiting_instead_of_a_longer_lease():
     message = describe_stall("N1", Stall(at_ms=0, stall_ms=1_200, timing=auto_timing(200), unreported=0), level=4)
 
-    assert "FailoverDelay=auto" in message
+    assert "FailoverDelay=measured" in message
     assert "Lease" not in message and "TimingProfile" not in message
