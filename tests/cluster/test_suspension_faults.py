@@ -10,12 +10,14 @@ import re
 import shlex
 import signal
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from clussvc.linux.process.cgroups import NO_FREEZER
+from clussvc.model.settings import find_profile
 from cluster_cli.lab.cluster import GroupState
 from cluster_cli.lab.lab import Node, children_of, eventually
 from tests.adapters.fencing import test_watchdog
@@ -192,3 +194,27 @@ def test_a_watchdog_is_fed_during_a_suspension_and_fires_if_it_fails(scene: Scen
     explained = scene.cluster.command("explain", owner.name)
     assert f"{owner.name} self-fenced" in explained and WRITER in explained, explained
     scene.wait_on_one_node()
+
+
+def test_no_pause_around_the_end_of_the_release_budget_fences_the_node(scene: Scene) -> None:
+    """A lease has up to a heartbeat interval less than its length left, so the pauses cover that range."""
+    owner, mark = scene.owner, scene.directory / "fenced"
+    properties = {row["name"]: row["value"] for row in scene.cluster.query("/prop", on=owner)}
+    timing = find_profile(properties["TimingProfile"])
+    written = owner.config.read_text()
+    owner.config.write_text(written.replace("self_fence = []", f'self_fence = ["touch {mark}"]'))
+    try:
+        scene.stop_service()
+        owner.start_service()
+        scene.start()
+        assert ["command"] == scene.cluster.query("self-fence", "/status", on=owner)["nodes"][2]["methods"]
+        for tenths in range(16):
+            owner.freeze()
+            time.sleep((timing.silence_ms() - timing.heartbeat_interval_ms * tenths / 10) / 1000)
+            owner.thaw()
+            scene.cluster.wait_all_up()
+            scene.wait_on_one_node()
+        assert not mark.exists()
+    finally:
+        owner.config.write_text(written)
+        scene.stop_service()

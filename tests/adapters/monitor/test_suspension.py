@@ -280,7 +280,7 @@ def test_processes_are_frozen_first_and_the_monitor_has_priority_until_it_resume
     typed.wait(EverythingTerminated)
 
     assert ONLINE is typed.resume(app).state
-    assert real_time_threads(typed) == may_be_real_time, "only the deadman keeps its priority"
+    assert real_time_threads(typed) == 2 * may_be_real_time, "only the deadman and the fence timer keep theirs"
 
 
 def test_a_request_is_answered_only_when_the_deadman_has_finished_too(typed: Driver, tmp_path: Path):

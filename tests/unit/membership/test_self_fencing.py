@@ -1,0 +1,15 @@
+"""The timeout of the watchdogs that ``cluster self-fence`` arms."""
+
+import pytest
+
+from clussvc.membership.self_fencing import watchdog_timeout_s
+from clussvc.model.config import AUTOMATIC_DELAY, MEASURED_DELAY, Config, Group
+from clussvc.model.settings import LAN
+
+
+@pytest.mark.parametrize(
+    ("delay_s", "timeout_s"), [(0, 15), (MEASURED_DELAY, 15), (60, 63), (AUTOMATIC_DELAY, 43), (3_600, 600)]
+)
+def test_the_timeout_outlasts_the_wait_of_a_group(delay_s, timeout_s):
+    group = Group(id="g", name="G", failover_delay_s=delay_s, start_ms=40_000)
+    assert timeout_s == watchdog_timeout_s(Config(cluster="c", name="C", timing=LAN, groups={"g": group}))
