@@ -10,7 +10,8 @@ from typing import Final
 from benchmarks.faults.trial import gaps
 from cluster_cli.lab.lab import Lab, eventually
 
-RATE_HZ: Final = 100
+RATE_HZ: Final = 50
+"""On a busy machine, the server cannot work off the abandoned connections of a pause at a higher rate."""
 GAP_S: Final = 0.2
 """A longer time without an answer is an interruption."""
 STEADY_S: Final = 1.5
