@@ -90,3 +90,19 @@ def test_a_group_resumes_unless_it_has_run_elsewhere(cluster: Cluster, client: S
     eventually(lambda: not runs_on(owner), "the suspended group is discarded")
     eventually(lambda: count(cluster, "group.terminated"), "the history records the end of the suspension")
     assert not client.wait_served(since_s=monotonic()).server.startswith(owner.name)
+
+
+def test_a_slow_program_rides_through_a_pause_without_any_setting(cluster: Cluster, client: SessionClient) -> None:
+    assert "SESSIONS App has no readiness check" in cluster.command("explain", GROUP)
+    program = f"CommandLine=/bin/sh -c 'sleep 9; exec {shlex.join(COMMAND)}'"
+    check = f"ReadinessCheck=/bin/sh -c 'ss -Hltn sport = {PORT} | grep -q .'"
+    cluster.command("res", "SESSIONS App", "/offline", "/wait:60")
+    cluster.command("res", "SESSIONS App", "/priv", program, check)
+    cluster.command("res", "SESSIONS App", "/online", "/wait:60")
+    assert "would be down for about" in cluster.command("explain", GROUP)
+    resumes = count(cluster, "group.resumed")
+
+    with hiccups.paused(cluster.lab, [cluster.lab[2]]):
+        cluster.wait_nodes({"NODE1": "Up", "NODE2": "Down", "NODE3": "Up"}, on=cluster.lab[1])
+
+    eventually(lambda: count(cluster, "group.resumed") > resumes, "the history records the resume")

@@ -67,7 +67,7 @@ class Cluster(cluster.Cluster):
         self.wait_all_up()
 
     def reset(self) -> None:
-        """Undo all faults, move the web group back to NODE1 and clear its failure counts."""
+        """Undo all faults, move the web group back to NODE1 and clear all failure counts."""
         first, *_ = self.lab.nodes
         self.repair()
         # An automatic failback may be in progress, and a second move is refused until it has finished.
@@ -80,6 +80,7 @@ class Cluster(cluster.Cluster):
         self._wait(move_error, "", "the error of the move back is", STEP_TIMEOUT_S)
         self.command("group", GROUP, "/clearfailures")
         for node in self.lab.nodes:
+            self.command("node", node.name, "/clearfailures")
             self.wait_group(first.name, on=node)
 
     def delete_group(self, group: str) -> None:

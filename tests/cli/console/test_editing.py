@@ -272,3 +272,12 @@ def test_a_package_adds_its_card_and_the_forms_of_its_commands(console, page):
     page.get_by_label("strict", exact=True).select_option("1")
     page.get_by_role("button", name="Review").click()
     expect_text(page, "cluster postgresql durability SQL --strict", "dialog")
+
+
+def test_a_group_shows_its_expected_outage(console, page):
+    console.command("group", "SLOW", "/create", "/template:application", "address=10.0.0.61/24", "program=/bin/true")
+    console.command("group", "SLOW", "/online")
+    console.command("group", "SLOW", "/prop", "FailoverDelay=20", "RecoveryTime=10s")
+    page.evaluate("location.hash = '#group=SLOW'")
+
+    expect_text(page, re.compile("At least 20.8 s.*Wait for the owner20.0 s.*10 s, missed"))

@@ -40,7 +40,10 @@ class Running:
         self._leave.set()
 
     def ends_aborted(self):
-        return isinstance(self._messages.get(timeout=WAIT_S), CallAborted)
+        outcome = self._messages.get(timeout=WAIT_S)
+        if isinstance(outcome, Exception):
+            raise outcome
+        return isinstance(outcome, CallAborted)
 
 
 class Locking:

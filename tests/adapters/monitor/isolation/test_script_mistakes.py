@@ -325,11 +325,12 @@ def test_paths_bytes_numbers_and_file_objects_are_accepted(node):
             return done.output == "/ b 5"
         """)
 
-    assert "" == node.online(tolerant).detail
+    assert ResourceState.ONLINE is node.online(tolerant).state
 
 
 def test_a_wrong_descriptor_does_not_end_the_watch_of_another_resource(node):
-    assert "" == node.online(node.script(defining("online", "mistakes.watch_all_descriptors(resource)"))).detail
+    watcher = node.script(defining("online", "mistakes.watch_all_descriptors(resource)"))
+    assert ResourceState.ONLINE is node.online(watcher).state
 
 
 def test_a_flood_of_reports_does_not_reach_the_service(node):
