@@ -207,6 +207,7 @@ class World:
         )
         self.behaviour = Behaviour()
         self.monitor_start_ms = 20.0
+        self._paused_from_ms: dict[NodeId, int] = {}
         self.replies: dict[RequestId, Report | None] = {}
         self.fenced: list[tuple[NodeId, str]] = []
         self.agents: dict[str, FenceAgent] = {}
@@ -627,6 +628,7 @@ class World:
         if not machine.suspended:
             self.trace(machine.id, "the machine is suspended")
             machine.suspended = True
+            self._paused_from_ms[machine.id] = machine.clock.now_ms
             for monitor in machine.monitors.values():
                 monitor.freeze()
             self.log.network_changed()
@@ -640,9 +642,12 @@ class World:
         machine.suspended = False
         # Resources unavoidably keep running until the monitors' timers have fired and terminated them.
         machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()
+        paused_from_ms = self._paused_from_ms[machine.id]
         for monitor in machine.monitors.values():
+            monitor.discount_pause(paused_from_ms)
             monitor.thaw()
         if machine.alive and not machine.frozen:
+            machine.core.discount_pause(machine.clock.now_ms - paused_from_ms)
             self._resume_service(machine)
 
     def stop_processes(self, name: str) -> None:

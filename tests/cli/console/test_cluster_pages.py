@@ -37,7 +37,7 @@ def open_node(page, name):
 
 
 def card(page, title):
-    return page.locator(".card", has=page.get_by_role("heading", name=title))
+    return page.locator(".card", has=page.get_by_role("heading", name=re.compile(f"^{re.escape(title)}")))
 
 
 def record_samples(console, node, rows):

@@ -147,6 +147,7 @@ class SimMonitor:
         """
         self._interrupted = False
         """Whether a termination was in progress when the process was frozen."""
+        self._pause_ms = 0, 0
         self._due_ms: list[int] = []
         """The last-resort deadlines of terminations that are in progress or left something running."""
         self._deadman_unacknowledged = False
@@ -211,6 +212,14 @@ class SimMonitor:
     def freeze(self) -> None:
         """Stop the process, as SIGSTOP does."""
         self.frozen = True
+
+    def discount_pause(self, from_ms: int) -> None:
+        """Leave a pause of the machine that began then, and ends now, out of the release budget."""
+        clock = self._environment.clock
+        self._pause_ms = from_ms, clock.now_ms
+        self._due_ms = [due_ms + clock.now_ms - from_ms for due_ms in self._due_ms]
+        for due_ms in self._due_ms:
+            self._environment.scheduler.later(clock.until_ms(due_ms) + 1, self._use_last_resort)
 
     def thaw(self) -> None:
         """Continue the process. The deadman's timer runs first, then the buffered commands."""
@@ -299,7 +308,8 @@ class SimMonitor:
         """Set the last-resort deadline to one release budget after the end of the lease."""
         if not self.running and not self.busy:
             return
-        due_ms = lease_ended_ms + self.budget_ms
+        paused_from_ms, paused_until_ms = self._pause_ms
+        due_ms = lease_ended_ms + self.budget_ms + max(0, paused_until_ms - max(paused_from_ms, lease_ended_ms))
         self._due_ms.append(due_ms)
         self._environment.scheduler.later(self._environment.clock.until_ms(due_ms) + 1, self._use_last_resort)
 
