@@ -7,8 +7,9 @@ from enum import IntEnum, unique
 
 from clussvc.constraints.conditions import unmet_condition
 from clussvc.constraints.dependencies import dependents, instances_or_self, is_wanted, named
-from clussvc.model.config import MEASURED_DELAY, Config, Group, Resource
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
 from clussvc.resource_manager.dependency import disabled_resources, is_optional
 

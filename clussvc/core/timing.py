@@ -13,7 +13,7 @@ from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
-from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby
+from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby, slow_group_without_wait
 from clussvc.membership.adaptive.delays import Delay
 from clussvc.membership.adaptive.meter import DelayMeter
 from clussvc.membership.adaptive.policy import (
@@ -222,13 +222,15 @@ class TimingMonitor:
         self._report_need(config, member, need, current_ms)
 
     def _review_threat(self, config: Config, meter: DelayMeter) -> None:
-        """Let the latest delay count if this node has, or turns out to have had, a group that it cannot suspend."""
+        """Let the latest delay count if this node has, or turns out to have had, a group that a pause restarts."""
         context, threat = self._context, self._threat
         if threat is None:
             return
         group = self._unsuspendable.find(config, since_ms=threat.began_ms, now_ms=context.now_ms)
         if group is not None:
             meter.threatened(group.name, threat)
+        elif former := slow_group_without_wait(config):
+            meter.threatened(former.name, threat, weakness="waits for no owner before 'cluster upgrade defaults'")
         if context.now_ms > threat.ended_ms + context.timing.release_budget_ms + RELEASE_REPORT_MS:
             self._threat = None
 

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from clussvc.global_update.result import Accepted, Result, event_records, with_groups
 from clussvc.global_update.updates import AdoptDefaults
-from clussvc.model.config import MEASURED_DELAY, Config, Group
+from clussvc.model.config import Config, Group
 from clussvc.model.records import Record
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 
 
 def initial_failover_delay(level: int) -> int:

@@ -17,12 +17,12 @@ from clussvc.global_update.updates import ClearQuarantine, EndWaits, NodeDown, N
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.model.config import MEASURED_DELAY, Config, Node
+from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.outages.node import STOPPED_EARLIER
 from clussvc.model.quorum import slowest_silence_ms
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.non_voters import unwanted_voters

@@ -21,7 +21,6 @@ from clussvc.diagnostics.rules.link_problems import FAILED, indispensable_nodes,
 from clussvc.diagnostics.status.suspended import suspension_of
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.groups.reporting.status import GroupSummary, group_summary
-from clussvc.groups.stability import unstable_nodes
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.connections import connection_families
@@ -140,8 +139,6 @@ def _nodes(data: MetricsInput) -> Iterator[Metric]:
     unfenced = [(node.name, bool(node.fence_failure)) for node in nodes]
     yield build.gauge("node_fence_failed", "Whether the node could not be fenced.", "node", unfenced)
     yield from _stability(data)
-    armed = [(node.name, len(node.self_fence_methods)) for node in nodes if config.self_fencing and node.up]
-    yield build.gauge("node_self_fence_methods", "The node's working methods while self-fencing is on.", "node", armed)
     interfaces = [
         (config.node_name(node), network.name, state is InterfaceState.UP)
         for network in config.all_networks
@@ -157,9 +154,6 @@ def _stability(data: MetricsInput) -> Iterator[Metric]:
     failing = {problem.node for problem in data.assessment.problems if problem.code in codes}
     text = "Whether the node counts as up, but holds no lease or keeps losing it."
     yield build.gauge("node_unstable", text, "node", [(node.name, node.name in failing) for node in nodes])
-    avoided = unstable_nodes(data.config)
-    text = "Whether groups prefer other nodes, because the node keeps pausing or losing its lease."
-    yield build.gauge("node_avoided", text, "node", [(node.name, node.id in avoided) for node in nodes])
 
 
 def _groups(data: MetricsInput) -> Iterator[Metric]:

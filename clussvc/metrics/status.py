@@ -6,7 +6,6 @@ The port has no authentication, so neither contains the cause of a problem, whic
 from __future__ import annotations
 
 import contextlib
-import math
 import os
 from collections import Counter
 from collections.abc import Iterator
@@ -16,7 +15,6 @@ from prometheus_client.core import Metric
 
 from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.prediction import expected_outages, groups_with_recovery_time, parts_of
 from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows
 from clussvc.diagnostics.status.report import PROBLEMS_MAX
@@ -25,6 +23,7 @@ from clussvc.metrics.builder import FamilyBuilder
 from clussvc.model.operations import running
 from clussvc.model.problems import Health
 from clussvc.model.resources.deployments import in_effect
+from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.patching.values.runs import patch_runs
 from clussvc.resource_manager.known_types import is_disk
@@ -45,7 +44,11 @@ def health_families(found: Assessment) -> Iterator[Metric]:
     text = "Whether a resource of the group needs a restart to use its changed properties."
     yield build.gauge("group_restart_pending", text, "group", rows)
     yield from _constraint_gauges(build, found)
-    yield from _recovery_gauges(build, found)
+    if found.config.level >= STARTS_LEVEL:
+        # A service of release 0.4.0 may have loaded this file, and lacks what that one needs.
+        from clussvc.metrics.recovery import recovery_families
+
+        yield from recovery_families(build, found)
     yield from _deployment_gauges(build, found)
     operations = running(found.config.operations)
     yield build.gauge("operations_running", "Number of running operations.", "", [(len(operations),)])
@@ -64,24 +67,6 @@ def health_families(found: Assessment) -> Iterator[Metric]:
     yield build.gauge("disk_free_bytes", text, "resource group", [(*names, space.free_bytes) for names, space in disks])
     text = "Usable size of a shared disk; reported by the node that has mounted it."
     yield build.gauge("disk_size_bytes", text, "resource group", [(*names, space.size_bytes) for names, space in disks])
-
-
-def _recovery_gauges(build: FamilyBuilder, found: Assessment) -> Iterator[Metric]:
-    config = found.config
-    groups = groups_with_recovery_time(config)
-    declared = [(group.name, group.recovery_time_ms / 1_000) for group in groups]
-    yield build.gauge("group_recovery_time_seconds", "The group's RecoveryTime, if it has one.", "group", declared)
-    predicted = expected_outages(config, groups, found.snapshot.now_ms) if found.is_current else {}
-    outages = {config.groups[key].name: outage for key, outage in predicted.items()}
-    totals = [(name, math.inf if one.total_ms is None else one.total_ms / 1_000) for name, one in outages.items()]
-    text = "The expected outage of a group with a RecoveryTime if its node crashes; +Inf if it would not recover."
-    yield build.gauge("group_expected_outage_seconds", text, "group", totals)
-    parts = [(name, part, ms / 1_000) for name, outage in outages.items() for part, ms in parts_of(outage).items()]
-    text = "A part of the expected outage: detection, wait, fencing, backlog or start."
-    yield build.gauge("group_expected_outage_part_seconds", text, "group part", parts)
-    missed = {name for name, outage in outages.items() if outage.misses_recovery_time}
-    rows = [(group.name, group.name in missed) for group in groups]
-    yield build.gauge("group_recovery_time_missed", "Whether the group would miss its RecoveryTime.", "group", rows)
 
 
 def _patch_gauges(build: FamilyBuilder, found: Assessment) -> Iterator[Metric]:

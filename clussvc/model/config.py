@@ -25,7 +25,7 @@ from clussvc.model.resources.deployments import Revision, RolloutMark
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.resource_type import RegisteredType, TypeFault
-from clussvc.model.resources.starts import StartRecord
+from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
 from clussvc.model.resources.stops import DeletedResource, Kill
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import LAN, Timing
@@ -45,8 +45,6 @@ DEFAULT_PRIORITY = 2_000
 
 AUTOMATIC_DELAY = -1
 """The stored value of ``FailoverDelay=auto``."""
-MEASURED_DELAY = -2
-"""The stored value of ``FailoverDelay=measured``."""
 AUTOMATIC_DELAY_MS_MAX = 120_000
 """The longest wait under ``FailoverDelay=auto``."""
 

@@ -20,7 +20,6 @@ from clussvc.model.config import (
     AUTOMATIC_DELAY,
     DEFAULT_PRIORITY,
     FAILOVER_TYPE,
-    MEASURED_DELAY,
     PARALLEL_TYPE,
     Config,
     FenceDevice,
@@ -34,7 +33,7 @@ from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.settings import (
     FILE_LIST_BYTES_MAX,

@@ -6,9 +6,9 @@ from typing import Final
 
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.membership.fence_levels import fence_levels
-from clussvc.model.config import MEASURED_DELAY, Config, Group, failover_delay_ms
+from clussvc.model.config import Config, Group, failover_delay_ms
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.quorum.ranking import wins_tie
 from clussvc.recovery.waits import NEVER_MS, waits_in
 

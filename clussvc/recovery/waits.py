@@ -12,8 +12,9 @@ from typing import Final
 from clussvc.compat.replay_backlog import backlog_ms_in
 from clussvc.constraints.dependencies import dependents, firm_providers, is_wanted
 from clussvc.global_update.instances import possible_nodes, primary_resource_of
-from clussvc.model.config import MEASURED_DELAY, Config, Group, failover_delay_ms
+from clussvc.model.config import Config, Group, failover_delay_ms
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.recovery.starts import expected_start_ms, started_resources
 
 SILENCE_MS_MAX: Final = 8_500

@@ -10,6 +10,8 @@ import sys
 from pathlib import Path
 
 PACKAGES = ("clussvc", "cluster_cli")
+LEVEL_4 = ("clussvc.metrics.recovery",)
+"""Modules that are imported only at a functional level which the release cannot have."""
 
 
 def imports_in_functions(seen):
@@ -23,7 +25,7 @@ def imports_in_functions(seen):
             continue
         functions = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef)]
         for node in (node for function in functions for node in ast.walk(function)):
-            if isinstance(node, ast.ImportFrom) and node.module.startswith(PACKAGES):
+            if isinstance(node, ast.ImportFrom) and node.module.startswith(PACKAGES) and node.module not in LEVEL_4:
                 statements.add(ast.unparse(node))
     return sorted(statements)
 

@@ -114,6 +114,7 @@ SPELLED_LIKE_AN_OPTION = {
     "A value without '=' is spelled like an option that was added by 0.3.0. --reason=/yes is still taken as text.": (
         has_value("/disable"),
         has_value("/nodefaults"),
+        has_value("/rebalance"),
         has_value("/secret"),
         has_value("/secretfile"),
         has_value("/yes"),
@@ -132,7 +133,9 @@ REFUSALS = {
 RARE_LINES = (
     *sorted(OBJECTS_SINCE_0_2_0),
     "--rename /nodefaults",
+    "--rename /rebalance",
     "config --cluster=X",
+    "join --port postgresql /user:undo",
     "group show /logs",
     "mirror list",
     "patch --force",
@@ -260,6 +263,7 @@ def test_accepted_lines_do_not_become_linux_style_commands(release, accepted, ty
         exemptions["two cluster names"] = lambda case: (
             case.new is None and any(word.startswith("--cluster") for word in case.line[2:])
         )
+        exemptions["the port was dropped"] = lambda case: case.new is None and case.line[1:3] == ["join", "--port"]
     else:
         exemptions["mirror list"] = lambda case: case.line[1:] == ["mirror", "list"] and not is_change(case.line[1:])
 

@@ -30,9 +30,10 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.sites import describe_site_policy, site_obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.waits import wait_of
-from clussvc.model.config import AUTOMATIC_DELAY, MEASURED_DELAY, Config, Group, Resource, failovers_in_period
+from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime

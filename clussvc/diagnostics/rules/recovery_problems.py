@@ -8,9 +8,9 @@ from clussvc.diagnostics.prediction import describe_duration, expected_outages, 
 from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update.defaults import groups_with_former_delay
-from clussvc.model.config import MEASURED_DELAY, Config, Group
+from clussvc.model.config import Config, Group
 from clussvc.model.problems import Problem, Subject
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import READINESS_CHECK
 from clussvc.recovery.outage import ExpectedOutage

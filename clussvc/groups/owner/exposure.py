@@ -7,11 +7,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.compat.suspension_failures import is_lasting_obstacle
+from clussvc.global_update.defaults import groups_with_former_delay
 from clussvc.groups.owner.suspension import Suspension, suspension_limit_ms
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated
+from clussvc.recovery.starts import started_resources, unmeasured_resources
+from clussvc.recovery.waits import waits_in
 
+SLOW_START_MS: Final = 1_000
 REMEMBERED_MS: Final = 24 * 3_600_000
 """How long a refusal counts. Under a longer lease no suspension is tried, so none would show that it works again."""
 
@@ -27,6 +31,24 @@ def is_standby(config: Config, node: NodeId) -> bool:
     return any(group.owned is not None and _is_wanted_online(config, group) for group in config.groups.values())
 
 
+def _allows_suspension(config: Config, group: Group) -> bool:
+    records = (resource.start for resource in started_resources(config, group) if resource.start)
+    return bool(suspension_limit_ms(config, group)) and all(record.is_suspendable for record in records)
+
+
+def slow_group_without_wait(config: Config) -> Group | None:
+    """Return a group from before an upgrade that may be slow to start. Only the lease protects it against pauses.
+
+    It may run on any node, because a pause has made it fail over by the time that it is measured.
+    """
+    for group in groups_with_former_delay(config):
+        if group.parallel:
+            continue
+        if any(unmeasured_resources(config, group)) or waits_in(config).cost_ms(group) > SLOW_START_MS:
+            return group
+    return None
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Failure:
     """A group's latest failed suspension."""
@@ -39,7 +61,7 @@ class _Failure:
 
 
 class UnsuspendableGroups:
-    """The groups that one node cannot suspend. Only a monitor knows most obstacles, so they are learned by trying."""
+    """The groups that one node cannot suspend. Some obstacles show only when a suspension is tried."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
@@ -91,6 +113,6 @@ class UnsuspendableGroups:
                 return config.groups[group_id]
         expected = {group for group, failure in lasting.items() if now_ms < failure.at_ms + failure.expected_ms}
         for group in config.groups_owned_by(self._node):
-            if _is_wanted_online(config, group) and (group.id in expected or not suspension_limit_ms(config, group)):
+            if _is_wanted_online(config, group) and (group.id in expected or not _allows_suspension(config, group)):
                 return group
         return None

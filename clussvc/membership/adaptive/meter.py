@@ -85,12 +85,12 @@ class DelayMeter:
         """Record a harmless round trip, which shows that an earlier slow one was not the network's latency."""
         self._slow_trips.pop(peer, None)
 
-    def threatened(self, group: str, delay: Delay) -> None:
+    def threatened(self, group: str, delay: Delay, *, weakness: str = "cannot be suspended") -> None:
         """Record a delay of a node with a group that a lost lease terminates."""
         if not self.is_relevant(delay):
             return
         recurs_ms = self._note_recurrence(delay.ended_ms) if delay.is_pause else 0
-        because = f"{delay.because}, and group {group} cannot be suspended"
+        because = f"{delay.because}, and group {group} {weakness}"
         evidence = _Evidence(because=because, at_ms=delay.ended_ms, recurs_ms=recurs_ms)
         self._keep(lease_for_delay(delay.length_ms), evidence)
 

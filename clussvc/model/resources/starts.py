@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from typing import Final
 
 STARTS_LEVEL: Final = 4
+MEASURED_DELAY: Final = -2
+"""The stored value of ``FailoverDelay=measured``."""
 
 NOT_SUSPENDABLE: Final = "not-suspendable"
 READINESS_UNKNOWN: Final = "readiness-unknown"

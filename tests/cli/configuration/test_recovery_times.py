@@ -5,7 +5,7 @@ import json
 from clussvc.admin.server import AdminServer
 from clussvc.admin.views.health import assess
 from clussvc.metrics.status import health_families
-from clussvc.model.config import MEASURED_DELAY
+from clussvc.model.resources.starts import MEASURED_DELAY
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, Cluster, cluster
 

@@ -198,7 +198,6 @@ def test_the_witness_and_the_quorum_mode_are_changed(console, page):
     assert any(getattr(each, "quorum", None) for each, _ in console.access.executed)
 
 
-@pytest.mark.usefixtures("agents")
 def test_self_fencing_is_turned_on_and_off(console, page):
     open_page(page, "Quorum and fencing")
     for word, setting in (("on", "auto"), ("off", "")):
@@ -208,6 +207,7 @@ def test_self_fencing_is_turned_on_and_off(console, page):
         assert console.access.config().self_fencing == setting
 
 
+@pytest.mark.usefixtures("agents")
 def test_a_fence_device_is_created_edited_tested_used_and_deleted(console, page):
     open_page(page, "Quorum and fencing")
     press(page, "Add fence device")

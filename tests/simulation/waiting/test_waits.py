@@ -14,6 +14,7 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.starts import NOT_SUSPENDABLE
+from clussvc.model.settings import auto_timing
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.waiting.hindsight import Fault, add_fence_devices, outages_ms, start_group
 from tests.simulation.world import FenceAgent, World, new_resource
@@ -154,3 +155,18 @@ def test_an_upgraded_cluster_waits_only_on_request_and_knows_the_starts_from_bef
 
         outages_ms(world, PAUSE, [group, hurried])
         assert world.online_on(group) == "n1" != world.online_on(hurried)
+
+
+@pytest.mark.parametrize("adopts", [False, True])
+def test_a_pause_lengthens_the_lease_for_a_slow_group_until_it_gets_the_measured_wait(adopts):
+    with World(nodes=3, timing=auto_timing(500), newest=True, upgrading=True) as world:
+        world.form()
+        group = start_group(world, "slow", 3_000)
+        assert world.do(SetLevel(level=LEVEL_MAX, types=built_in_declarations())) is None
+        if adopts:
+            assert world.do(AdoptDefaults()) is None
+        world.run_for(1_000)
+
+        outages_ms(world, Fault("pause", "n1", 2_000), [group])
+
+        assert (world.config.timing.lease_ms == 500) == adopts

@@ -3,7 +3,8 @@
 import pytest
 
 from clussvc.membership.self_fencing import watchdog_timeout_s
-from clussvc.model.config import AUTOMATIC_DELAY, MEASURED_DELAY, Config, Group
+from clussvc.model.config import AUTOMATIC_DELAY, Config, Group
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import LAN
 
 

@@ -10,9 +10,9 @@ from clussvc.diagnostics.rules.recovery_problems import recovery_problems, wait_
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.result import with_node
-from clussvc.model.config import MEASURED_DELAY, Config, Group, Node, Resource
+from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.resources.starts import StartRecord
+from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.catalogue import built_in_declarations
 
