@@ -263,7 +263,8 @@ def test_accepted_lines_do_not_become_linux_style_commands(release, accepted, ty
         exemptions["two cluster names"] = lambda case: (
             case.new is None and any(word.startswith("--cluster") for word in case.line[2:])
         )
-        exemptions["the port was dropped"] = lambda case: case.new is None and case.line[1:3] == ["join", "--port"]
+        if release.version == "0.2.0":
+            exemptions["the port was dropped"] = lambda case: case.new is None and case.line[1:3] == ["join", "--port"]
     else:
         exemptions["mirror list"] = lambda case: case.line[1:] == ["mirror", "list"] and not is_change(case.line[1:])
 
