@@ -18,7 +18,7 @@ from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView
 from clussvc.resource_manager.alternatives import is_idle
 
-_IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive")
+_IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive", "no-owner")
 
 
 class Assessment:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import cache
 from typing import Final
 
 from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import firm_providers, is_wanted
+from clussvc.constraints.dependencies import all_firm_providers, firm_providers, is_wanted
 from clussvc.global_update.result import with_node
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes
@@ -28,13 +29,14 @@ from clussvc.replication.rules.exclusions import has_modes
 UNKNOWNS_MAX: Final = 3
 _WAIT_REASONS: Final = {
     WaitReason.SET: "its FailoverDelay says so",
-    WaitReason.CHEAP: "its failover is quick, as far as it was measured",
+    WaitReason.CHEAP: "its measured start is no longer than about the detection time",
     WaitReason.COST: "a failover would cost about as much",
     WaitReason.LIMIT: f"no group waits beyond {SILENCE_MS_MAX / 1_000:g} s of silence unless FailoverDelay is set",
-    WaitReason.RECOVERY_TIME: "its RecoveryTime, or that of a dependent group, leaves no more",
+    WaitReason.RECOVERY_TIME: "a longer wait could miss its RecoveryTime, or that of a dependent group",
     WaitReason.SUSPEND_TIMEOUT: "its SuspendTimeout ends then",
     WaitReason.NOT_SUSPENDABLE: "it cannot be suspended now, and would have to restart anyway",
     WaitReason.PROVIDER: "a group that it depends on does the same",
+    WaitReason.DEPENDENT: "a group that depends on it has that FailoverDelay",
     WaitReason.INSTANCE: "no other node would start this instance",
 }
 
@@ -61,9 +63,13 @@ class Loss:
         self._fenced: dict[NodeId, tuple[int, int]] = {}
 
     def outages(self) -> tuple[ExpectedOutage, ...]:
-        """Return the outage of each group that runs only on these nodes."""
-        owned = (group for node in self._nodes for group in self._config.groups_owned_by(node))
-        return tuple(self.outage_of(group) for group in owned if self.interrupts(group))
+        """Return the outage of each group that runs only on these nodes, or depends on such a group."""
+        affected = filter(self._is_affected, self._config.groups.values())
+        return tuple(self.outage_of(group) for group in affected if self.interrupts(group))
+
+    def _is_affected(self, group: Group) -> bool:
+        needed = (group, *all_firm_providers(self._config, group))
+        return group.owned is not None and any(other.owned in self._nodes for other in needed)
 
     def interrupts(self, group: Group) -> bool:
         """Return whether an owned group should run, and no other instance of it would go on serving."""
@@ -71,25 +77,43 @@ class Loss:
         siblings = config.instances_of(group.instance_of) if group.instance_of and self._quorum_holds else ()
         for sibling in siblings:
             states = {resource.state for resource in started_resources(config, sibling)}
-            if sibling.owned not in self._nodes and states == {ResourceState.ONLINE}:
+            if not self._is_affected(sibling) and states == {ResourceState.ONLINE}:
                 return False
         return is_wanted(config, group)
 
     def outage_of(self, group: Group) -> ExpectedOutage:
-        """Return the outage of a group that one of the nodes owns."""
+        """Return the outage of a group that the loss affects."""
         if group.id not in self._outages:
-            outage = self._predict(group)
+            providers = [
+                self.outage_of(other) for other in firm_providers(self._config, group) if self._is_affected(other)
+            ]
+            outage = self._predict(group, providers) if group.owned in self._nodes else self._restart(group, providers)
+            is_late = outage.total_ms is None or outage.total_ms > group.recovery_time_ms
+            misses = bool(group.recovery_time_ms) and is_late
+            outage = replace(outage, recovery_time_ms=group.recovery_time_ms, misses_recovery_time=misses)
             self._outages[group.id] = replace(outage, text=_describe(outage))
         return self._outages[group.id]
 
-    def _predict(self, group: Group) -> ExpectedOutage:
+    def _restart(self, group: Group, providers: list[ExpectedOutage]) -> ExpectedOutage:
+        """Return the outage of a group on another node, which restarts when its last provider is back."""
+        last = max(providers, key=lambda provider: (provider.total_ms is None, provider.total_ms or 0))
+        start_ms = self._waits.start_ms(group)
+        return replace(
+            last,
+            group=group.name,
+            start_ms=last.start_ms + start_ms,
+            total_ms=None if last.total_ms is None else last.total_ms + start_ms,
+            unknowns=tuple(dict.fromkeys((*self._unknowns(group, self._nodes[0]), *last.unknowns)))[:UNKNOWNS_MAX],
+            wait_reason=WaitReason.PROVIDER,
+        )
+
+    def _predict(self, group: Group, providers: list[ExpectedOutage]) -> ExpectedOutage:
         config = self._config
         assert group.owned is not None
         detection_ms = config.timing.down_after_ms()
         wait_ms, fencing_ms = self._wait_and_fencing_ms(group, group.owned)
         assigned_ms = detection_ms + wait_ms + fencing_ms
         replay_ms = max(0, backlog_ms(config, group) - assigned_ms)
-        providers = [self.outage_of(other) for other in firm_providers(config, group) if other.owned in self._nodes]
         begins_ms = max([assigned_ms + replay_ms, *(provider.total_ms or 0 for provider in providers)])
         total_ms = begins_ms + self._waits.start_ms(group)
         obstacle = self._obstacle(group, group.owned)
@@ -106,8 +130,6 @@ class Loss:
             obstacle=obstacle,
             unknowns=tuple(dict.fromkeys(unknowns))[:UNKNOWNS_MAX],
             wait_reason=self._waits.of(group).reason,
-            recovery_time_ms=group.recovery_time_ms,
-            misses_recovery_time=bool(group.recovery_time_ms and (obstacle or total_ms > group.recovery_time_ms)),
         )
 
     def _wait_and_fencing_ms(self, group: Group, node: NodeId) -> tuple[int, int]:
@@ -125,7 +147,7 @@ class Loss:
             yield f"starts are recorded only from functional level {STARTS_LEVEL} on"
             return
         for resource in unchecked_programs(config, group):
-            yield f"{resource.name} has no readiness check, so the cluster cannot know when it serves"
+            yield f"{resource.name} was started without a readiness check, so the cluster cannot know when it serves"
         for resource in unmeasured_resources(config, group):
             if has_modes(config, resource):
                 yield f"the promotion of {resource.name} counts as {seconds(PROMOTION_MS)} until a move measures it"
@@ -170,18 +192,21 @@ def _common_wait_and_fencing_ms(config: Config, node: NodeId) -> tuple[int, int]
 
 
 def expected_outages(config: Config, groups: Sequence[Group], now_ms: int) -> dict[GroupId, ExpectedOutage]:
-    """Return each group's outage for the loss of its own node. That of a parallel group is its last instance's."""
-    losses: dict[NodeId, Loss] = {}
+    """Return each group's outage for the loss of its own node, or of a provider's if only that misses its objective."""
+
+    @cache
+    def loss_of(node: NodeId) -> Loss:
+        return Loss(config, [node], now_ms)
+
     outages: dict[GroupId, ExpectedOutage] = {}
     for group in groups:
+        candidates = []
         for member in config.instances_of(group.id) or [group]:
-            if member.owned is None:
-                continue
-            if member.owned not in losses:
-                losses[member.owned] = Loss(config, [member.owned], now_ms)
-            if losses[member.owned].interrupts(member):
-                outages[group.id] = losses[member.owned].outage_of(member)
-                break
+            needed = (member, *all_firm_providers(config, member)) if member.owned is not None else ()
+            losses = (loss_of(other.owned) for other in needed if other.owned is not None)
+            candidates += [loss.outage_of(member) for loss in losses if loss.interrupts(member)]
+        if candidates:
+            outages[group.id] = max(candidates, key=lambda outage: outage.misses_recovery_time)
     return outages
 
 
@@ -214,13 +239,14 @@ def _describe(outage: ExpectedOutage) -> str:
     if outage.unknowns and not outage.obstacle:
         text += f" It may take longer: {'; '.join(outage.unknowns)}."
     if outage.recovery_time_ms:
-        verb = "misses" if outage.misses_recovery_time else "may meet" if outage.unknowns else "meets"
-        text += f" That {verb} its RecoveryTime of {outage.recovery_time_ms / 1000:g} s."
+        meets = "The known part meets" if outage.unknowns else "That meets"
+        verdict = "That misses" if outage.misses_recovery_time else meets
+        text += f" {verdict} its RecoveryTime of {outage.recovery_time_ms / 1000:g} s."
     return text
 
 
 def describe_own_wait(config: Config, group: Group) -> str:
-    """Return a sentence on how long a group with ``FailoverDelay=measured`` would wait for its owner, and why."""
+    """Return a sentence on how long a group would wait for its owner, and why."""
     assert group.owned is not None
     if fencing.failover_awaits_fence(config, group.owned):
         wait_ms = fencing.fencing_delay_ms(config, group.owned)
@@ -229,4 +255,4 @@ def describe_own_wait(config: Config, group: Group) -> str:
         )
     wait = waits_in(config).of(group)
     how_long = f"waits {seconds(wait.duration_ms)}" if wait.duration_ms else "does not wait"
-    return f"It {how_long} for a silent owner, because {_WAIT_REASONS[wait.reason]} (FailoverDelay is measured)."
+    return f"It {how_long} for a silent owner, because {_WAIT_REASONS[wait.reason]}."

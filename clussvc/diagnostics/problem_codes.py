@@ -122,6 +122,7 @@ VALIDATION: Final = {
     "switchover-unverified": "A replica reports no position, so a move of the primary can lose writes.",
     "shares-overlap state-shared": "A directory is shared by both SMB and NFS, or a share exposes a server's keys.",
     "failover-cost-unknown recovery-time-unknown": "A part of a group's failover cannot be measured, or has not been.",
+    "wait-cut-short": "A group's node would be fenced for another group before its wait is over.",
     "former-defaults": "Groups from before an upgrade do not wait for a silent owner.",
     "no-suspension suspension-off": "A group cannot be suspended, or its SuspendTimeout is 0.",
     "failure-tolerated single-point-of-failure": (

@@ -9,6 +9,7 @@ from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group, failover_delay_ms
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
+from clussvc.model.states import MoveCause
 from clussvc.quorum.ranking import wins_tie
 from clussvc.recovery.waits import NEVER_MS, waits_in
 
@@ -40,12 +41,17 @@ def fencing_delay_ms(config: Config, node: NodeId) -> int:
 def _common_wait_ms(config: Config, node: NodeId) -> int:
     """Return the one wait of groups that cannot fail over separately.
 
-    It is the shortest FailoverDelay that was set, or else the longest measured wait. Recovery times shorten it.
+    It is the shortest FailoverDelay that was set, or else the longest measured wait that all recovery times allow.
+    A move by an administrator ends it, except in a tie, where the nodes may not agree that there is one.
     """
-    waits = waits_in(config)
     groups = _running_groups(config, node)
+    is_moved = any(group.move is not None and group.move.cause is MoveCause.ADMIN for group in groups)
+    if is_moved and not breaks_tie(config):
+        return 0
     set_ms = [failover_delay_ms(group) for group in groups if group.failover_delay_s != MEASURED_DELAY]
-    wanted_ms = min(set_ms) if set_ms else max((waits.of(group).duration_ms for group in groups), default=0)
+    if set_ms:
+        return min(set_ms)
+    wanted_ms = max((waits_in(config).of(group).duration_ms for group in groups), default=0)
     # In a tie both nodes use the longer of their waits, so each must allow for the other's groups.
     affected = config.nodes if breaks_tie(config) else (node,)
     return max(0, min(wanted_ms, *(_affordable_wait_ms(config, member) for member in affected)))

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Final
 
 from clussvc.compat.replay_backlog import backlog_ms_in
-from clussvc.constraints.dependencies import dependents, firm_providers, is_wanted
+from clussvc.constraints.dependencies import closure, dependents, firm_providers, is_wanted, named
 from clussvc.global_update.instances import possible_nodes, primary_resource_of
 from clussvc.model.config import Config, Group, failover_delay_ms
 from clussvc.model.ids import GroupId, NodeId
@@ -38,6 +38,7 @@ class WaitReason(StrEnum):
     SUSPEND_TIMEOUT = "suspend-timeout"
     NOT_SUSPENDABLE = "not-suspendable"
     PROVIDER = "provider"
+    DEPENDENT = "dependent"
     INSTANCE = "instance"
 
 
@@ -94,6 +95,10 @@ class Waits:
 
     def _decide(self, group: Group) -> Wait:
         if group.failover_delay_s != MEASURED_DELAY:
+            local = (other for other in named(self.config, group.firm_local_dependencies) if not other.parallel)
+            provider_ms = min((self.of(provider).duration_ms for provider in local), default=NEVER_MS)
+            if provider_ms < failover_delay_ms(group):
+                return Wait(provider_ms, WaitReason.PROVIDER)
             return Wait(failover_delay_ms(group), WaitReason.SET)
         if not self._can_fail_over(group):
             return Wait(0, WaitReason.INSTANCE)
@@ -101,6 +106,19 @@ class Waits:
         if providers:
             # It cannot start while they wait, and cannot resume once one has left. Their costs include its own.
             return Wait(min(self.of(provider).duration_ms for provider in providers), WaitReason.PROVIDER)
+        by_cost = self._by_cost(group)
+        longest_ms = min(self.deadline_ms(group), group.suspend_timeout_s * 1_000) - self.config.timing.down_after_ms()
+        required_ms = min(self._dependents_delay_ms(group), longest_ms)
+        if required_ms > by_cost.duration_ms and self._could_resume(group):
+            return Wait(required_ms, WaitReason.DEPENDENT)
+        return by_cost
+
+    def _dependents_delay_ms(self, group: Group) -> int:
+        """Return the longest FailoverDelay of a dependent on the same node, which needs the group to stay."""
+        above = (dependent for dependent in closure(group, self._restarted_with) if dependent.owned == group.owned)
+        return max(map(failover_delay_ms, above), default=0)
+
+    def _by_cost(self, group: Group) -> Wait:
         detection_ms = self.config.timing.down_after_ms()
         cost_ms = backlog_ms(self.config, group) + self.cost_ms(group)
         if cost_ms <= CHEAP_DETECTIONS * detection_ms:

@@ -93,7 +93,7 @@ def test_a_group_resumes_unless_it_has_run_elsewhere(cluster: Cluster, client: S
 
 
 def test_a_slow_program_rides_through_a_pause_without_any_setting(cluster: Cluster, client: SessionClient) -> None:
-    assert "SESSIONS App has no readiness check" in cluster.command("explain", GROUP)
+    assert "SESSIONS App was started without a readiness check" in cluster.command("explain", GROUP)
     program = f"CommandLine=/bin/sh -c 'sleep 9; exec {shlex.join(COMMAND)}'"
     check = f"ReadinessCheck=/bin/sh -c 'ss -Hltn sport = {PORT} | grep -q .'"
     cluster.command("res", "SESSIONS App", "/offline", "/wait:60")

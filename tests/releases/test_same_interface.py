@@ -49,12 +49,15 @@ CHANGED_SINCE_0_3_0 = (
     "Note: The agent will .* check that with",
     r"cluster restype.* \| .* General ",  # The class is "Unknown" again, as in 0.2.0.
 )
+NEW_DELAY_ROW = r"\| S +\w+ +FailoverDelay +0$"
+"""New groups have the default ``measured``. Those from before an upgrade keep 0."""
+CHANGED_VALUES = (
+    *(VERSION_OUTPUT.format(key) for key in ("level", "level_max", "version")),
+    r"(all.yaml /prune /yes|group G /prop) --output json \| \.(values\.old|value) = '0'$",  # The same default.
+)
 CHANGED_OUTPUT = {
-    "0.3.0": {
-        "tables": CHANGED_SINCE_0_3_0,
-        "values": [VERSION_OUTPUT.format(key) for key in ("level", "level_max", "version")],
-    },
-    "0.4.0": {"values": [VERSION_OUTPUT.format("version")]},
+    "0.3.0": {"tables": (*CHANGED_SINCE_0_3_0, NEW_DELAY_ROW), "values": CHANGED_VALUES},
+    "0.4.0": {"tables": (NEW_DELAY_ROW,), "values": CHANGED_VALUES},
 }
 """Patterns of the table rows and JSON values of each release that are meant to differ."""
 

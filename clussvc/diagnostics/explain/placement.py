@@ -38,6 +38,7 @@ from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 from clussvc.recovery.outage import ExpectedOutage
+from clussvc.recovery.waits import waits_in
 
 Uptimes = Mapping[NodeId, NodeUptime] | None
 
@@ -235,9 +236,9 @@ def _policies(
         waits = "" if due or allowance.due_ms is None else f"; it is delayed for {_seconds(allowance.due_ms - now_ms)}"
         yield f"A failover was requested: {group.failover.because}{waits}."
     has_delay = group.failover_delay_s not in (0, MEASURED_DELAY)
-    if group.failover_delay_s == MEASURED_DELAY and group.owned is not None and is_wanted(config, group):
+    if group.failover_delay_s and group.owned is not None and is_wanted(config, group):
         yield describe_own_wait(config, group)
-    if has_delay:
+    elif has_delay:
         measured = ", the duration of its last measured start" if group.failover_delay_s == AUTOMATIC_DELAY else ""
         yield f"FailoverDelay: it waits for a silent owner for {describe_delay(group)}{measured}."
     if has_delay or group.suspend_timeout_s != Group(id=group.id, name=group.name).suspend_timeout_s:
@@ -379,6 +380,8 @@ def _policies_of_instances(config: Config, group: Group, now_ms: int, uptimes: U
     hosting = Hosting.of(config)
     yield from describe_constraints(hosting.outlook, group, now_ms)
     for each in config.instances_of(group.id):
+        if each.owned is not None and waits_in(config).of(each).duration_ms:
+            yield f"{each.name}: {describe_own_wait(config, each)}"
         if (wait := wait_of(config, each, now_ms)) is not None:
             yield f"{each.name} {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
         allowance = failover_allowance(each, now_ms)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from clussvc.compat.details import is_crash_loop, is_subnet_missing, reports_waiting
+from clussvc.constraints.dependencies import closure, named
 from clussvc.deployment.rules import abandoned_revision
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
@@ -17,7 +18,7 @@ from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, about_resour
 from clussvc.diagnostics.status.suspended import describe_suspension
 from clussvc.global_update.instances import replicas_of
 from clussvc.groups.planning.drain import waits_for_resume
-from clussvc.groups.planning.failover_delay import describe_wait
+from clussvc.groups.planning.failover_delay import describe_wait, remaining_delay_ms
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
@@ -219,6 +220,8 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     if group.owned is None and (blocked := _why_no_owner(snapshot, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
+    if describe_wait(config, group):
+        return _awaiting_owner(snapshot, group)
     if (waiting := waiting_problem(snapshot, group)) is not None:
         return waiting
     if group.owned is None or group.move is not None:
@@ -265,9 +268,24 @@ def _why_no_owner(snapshot: Snapshot, group: Group, resources: list[Resource]) -
     able = [node for node, reason in zip(free, reasons, strict=True) if not reason]
     if waiting := manual_failover_wait(config, group, able):
         return waiting
-    if wait := describe_wait(config, group):
-        return wait, advice("To start it on another node now:", "group move", group=group.name)
     return None
+
+
+def _awaiting_owner(snapshot: Snapshot, group: Group) -> Problem:
+    config = snapshot.config
+    assert group.owner is not None
+    owner = config.nodes[group.owner]
+    left_ms = remaining_delay_ms(config, group, {owner.id: max(0, snapshot.now_ms - owner.down_ms)})
+    below = closure(group, lambda member: named(config, member.firm_local_dependencies))
+    leader = [group, *(provider for provider in below if not provider.parallel)][-1]
+    return of_group(config, group)(
+        code="no-owner",
+        health=Health.UNKNOWN,
+        summary=f"{group.name} waits for {owner.name}",
+        cause=f"{describe_wait(config, group)}, and fails over in about {-(-left_ms // 1_000)} s",
+        since_ms=owner.down_ms,
+        next_step=advice("To start it on another node now:", "group move", group=leader.name),
+    )
 
 
 def _step_to_get_owner(snapshot: Snapshot, resources: list[Resource], free: list[NodeId]) -> str:

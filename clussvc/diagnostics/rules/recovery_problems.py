@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.diagnostics.prediction import describe_duration, expected_outages, groups_with_recovery_time, parts_of
+from clussvc.constraints.dependencies import is_wanted
+from clussvc.diagnostics.prediction import (
+    describe_duration,
+    expected_outages,
+    groups_with_recovery_time,
+    parts_of,
+    seconds,
+)
 from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update.defaults import groups_with_former_delay
@@ -13,9 +20,10 @@ from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import READINESS_CHECK
+from clussvc.recovery.fencing import failover_awaits_fence, fencing_delay_ms
 from clussvc.recovery.outage import ExpectedOutage
 from clussvc.recovery.starts import unchecked_programs
-from clussvc.recovery.waits import WaitReason
+from clussvc.recovery.waits import WaitReason, waits_in
 from clussvc.resource_manager.known_types import type_of
 
 NAMED_MAX = 3
@@ -49,7 +57,8 @@ def recovery_problems(snapshot: Snapshot) -> Iterator[Problem]:
 
 def _remedy(group: Group, outage: ExpectedOutage) -> str:
     if outage.total_ms is None:
-        return f"Give it a node to fail over to, and check with: {command('simulate', 'node', outage.node, 'down')}"
+        check = command("simulate", "node", outage.node, "down")
+        return f"Start any node that is down, or add a node, a witness or possible owners. Check with: {check}"
     if outage.wait_reason is WaitReason.SET and outage.total_ms - outage.wait_ms <= outage.recovery_time_ms:
         return f"Let the cluster fit the wait: {command('group', 'set', group.name, 'FailoverDelay=measured')}"
     parts = parts_of(outage)
@@ -67,6 +76,25 @@ def wait_findings(snapshot: Snapshot) -> Iterator[Problem]:
     for group in config.groups.values():
         if group.id in wanted and group.instance_of is None and group.failover_delay_s == MEASURED_DELAY:
             yield from _unchecked(config, group)
+    for node in config.nodes:
+        if failover_awaits_fence(config, node):
+            common_ms = fencing_delay_ms(config, node)
+            for group in config.groups_owned_by(node):
+                if (
+                    group.id in wanted
+                    and is_wanted(config, group)
+                    and waits_in(config).of(group).duration_ms > common_ms
+                ):
+                    yield _cut_short(group, config.node_name(node), common_ms)
+
+
+def _cut_short(group: Group, node: str, common_ms: int) -> Problem:
+    return _about(group).warning(
+        "wait-cut-short",
+        f"{group.name} would wait only {seconds(common_ms)} for {node}",
+        f"Lengthen the shortest FailoverDelay or RecoveryTime on {node}, or keep that group on another node.",
+        cause="its groups fail over together when it is fenced, and one of them allows no more",
+    )
 
 
 def _former_default(config: Config, names: list[str]) -> Problem:
@@ -84,8 +112,8 @@ def _unchecked(config: Config, group: Group) -> Iterator[Problem]:
         yield _about(group).warning(
             "failover-cost-unknown",
             f"The cost of a failover of {group.name} is unknown",
-            f"If it is slow to start, {check}. Otherwise: {command('group', 'set', group.name, 'FailoverDelay=0')}",
-            cause=f"{resource.name} has no readiness check, so its start does not count towards the group's wait",
+            f"If it is slow to start, {check}.",
+            cause=f"{resource.name} was started without a readiness check, so the group does not wait for its sake",
         )
 
 

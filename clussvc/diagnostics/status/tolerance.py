@@ -43,4 +43,5 @@ def tolerance(found: Assessment, analyze: Callable[[], Resilience]) -> Resilienc
         return analyze()
     if not found.is_current or found.view.leaderless or unreachable_nodes(found.config, found.view):
         return obstacle
-    return Resilience(safe=False, because=(*obstacle.because, *analyze().because))
+    analysis = analyze()
+    return Resilience(safe=False, because=(*obstacle.because, *analysis.because), outages=analysis.outages)

@@ -39,13 +39,14 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
         )
         yield cluster.warning("lease-limit", text, f"Run: cluster config set TimingProfile={config.minimum_lease_ms}ms")
     tolerated_ms = tolerated_pause_ms(timing)
+    worst_ms = max((facts.get("worst_stall_ms", 0) for facts in answers.values()), default=0)
     for name, facts in answers.items():
         # Nodes of earlier releases do not report this.
         stall_ms = facts.get("worst_stall_ms", 0)
         if stall_ms <= tolerated_ms:
             continue
         text = f"{name} has stalled for up to {stall_ms} ms since its start, and the lease tolerates {tolerated_ms} ms."
-        lease_ms = lease_for_pause(stall_ms + timing.heartbeat_interval_ms)
+        lease_ms = lease_for_pause(worst_ms + timing.heartbeat_interval_ms)
         remedy = "Choose a slower timing profile."
         if lease_ms is None:
             remedy = "Find out what paused the machine."

@@ -31,7 +31,7 @@ class ResourceFailure:
     """The decision of the restart policy."""
     count: int = 1
     ago_ms: int = 0
-    """How long before the proposal the latest failure happened."""
+    """How long before the proposal the first of them happened, which is when the outage began."""
 
 
 @tagged("ReportStates")

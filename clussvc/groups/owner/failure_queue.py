@@ -22,7 +22,7 @@ FAILURES_PER_REPORT_MAX = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _QueuedFailure:
-    """The queued failures of one resource. ``at_ms`` is the time of the newest one on this node's clock."""
+    """The queued failures of one resource. ``at_ms`` is the time of the first one on this node's clock."""
 
     failure: ResourceFailure
     at_ms: int
@@ -44,7 +44,8 @@ class FailureQueue:
         """Queue a failure that occurred at ``at_ms``."""
         earlier = self._waiting.pop(failure.resource, None)
         count = failure.count + (earlier.failure.count if earlier else 0)
-        self._waiting[failure.resource] = _QueuedFailure(failure=replace(failure, count=count), at_ms=at_ms)
+        first_ms = earlier.at_ms if earlier else at_ms
+        self._waiting[failure.resource] = _QueuedFailure(failure=replace(failure, count=count), at_ms=first_ms)
 
     def batch(self, now_ms: int) -> tuple[ResourceFailure, ...]:
         """Return the failures to report now, oldest first. The batch stays the same until it is settled."""
@@ -65,6 +66,11 @@ class FailureQueue:
         self.request = None
         if recorded:
             self._in_flight = ()
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether newer failures wait behind a batch that is being repeated."""
+        return self.request is not None and bool(self._waiting)
 
     @property
     def empty(self) -> bool:

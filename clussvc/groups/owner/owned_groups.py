@@ -552,7 +552,7 @@ class OwnedGroups:
             for command in step.commands:
                 if isinstance(command, BringOnline):
                     sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
-                    begin_start(config, config.resources[command.resource], sequencer.locals[command.resource], now_ms)
+                    begin_start(config, config.resources[command.resource], self._local, now_ms)
             # An unchanged specification is not sent again.
             wanted.respecified += [each.id for each in members if follows_group(config, each) and ready(each.id)]
             wanted.commands += step.commands
@@ -618,7 +618,8 @@ class OwnedGroups:
         if config is None:
             return None
         failures = self._failures.batch(now_ms)
-        lines = self._changed_states(config, LINES_PER_REPORT_MAX - len(failures))
+        # States must not overtake the failures that explain them, or the history would date an outage too late.
+        lines = [] if self._failures.is_behind else self._changed_states(config, LINES_PER_REPORT_MAX - len(failures))
         if not lines and not failures:
             return None
         lines += self._restarts(config, failures)

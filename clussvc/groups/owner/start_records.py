@@ -13,20 +13,35 @@ from clussvc.groups.owner.suspension import disk_obstacle
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, STARTS_LEVEL, StartRecord
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.recovery.starts import longest_path_ms, started_resources
 from clussvc.replication.rules.exclusions import has_modes
+from clussvc.resource_manager.known_types import has_capability
 from clussvc.resource_manager.state_machine import LocalResource
 
 FindLocal = Callable[[ResourceId], LocalResource | None]
 
+SAME_START_MS = 1_000
+"""A resource that starts this soon after its provider came online is part of the same start."""
 
-def begin_start(config: Config, resource: Resource, local: LocalResource, now_ms: int) -> None:
+
+def begin_start(config: Config, resource: Resource, find_local: FindLocal, now_ms: int) -> None:
     """Begin to measure a start."""
-    if local.check_failure is None:
+    local = find_local(resource.id)
+    assert local is not None
+    if not has_capability(config, resource, Capability.CHECK):
         local.start_began_ms = now_ms if _resembles_failover(config, resource) else None
-    # Otherwise a health check is retried. Before its first pass it still waits for its service to start, so the time
-    # keeps running. After that, a pass says nothing about the start.
+        return
+    # A health check measures how long its service takes to become ready, over all its attempts. That needs a service
+    # that has only just started.
+    providers = filter(None, map(find_local, resource.depends_on))
+    service_online_ms = max((provider.online_since_ms for provider in providers), default=None)
+    if service_online_ms is not None and now_ms - service_online_ms <= SAME_START_MS:
+        local.start_began_ms = service_online_ms
+    elif local.check_failure is None:
+        starts_with_group = service_online_ms is None and not local.online_since_ms
+        local.start_began_ms = now_ms if starts_with_group else None
 
 
 def _resembles_failover(config: Config, resource: Resource) -> bool:

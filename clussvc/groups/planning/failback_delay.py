@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.view import NodeUptime
 
 WAIT_MS_MAX = 3_600_000
@@ -48,11 +49,12 @@ class _Record:
     up: bool
     stopping: bool = False
     losses: int = 0
+    interruptions: tuple[Interruption, ...] = ()
 
     def updated(self, node: Node, now_ms: int) -> _Record:
         """Return the record after observing this state of the node."""
         ended = self.up and not (node.up and node.incarnation == self.incarnation)
-        losses = self.losses
+        losses = self._own_losses(node)
         if ended and not self.stopping:
             losses = 1 if now_ms - self.since_ms >= STABLE_MS else losses + 1
         same = self.up and not ended
@@ -62,7 +64,16 @@ class _Record:
             up=node.up,
             stopping=node.stopping,
             losses=losses,
+            interruptions=node.interruptions,
         )
+
+    def _own_losses(self, node: Node) -> int:
+        """Return the count without a loss that all nodes turn out to have shared, or 0 if it has been cleared."""
+        if not node.interruptions:
+            return 0 if self.interruptions else self.losses
+        last = node.interruptions[-1]
+        is_shared_loss = last.shared and last.kind is not InterruptionKind.TOLERATED_PAUSE
+        return max(0, self.losses - 1) if is_shared_loss and last not in self.interruptions else self.losses
 
 
 class UptimeTracker:

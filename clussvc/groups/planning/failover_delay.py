@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from clussvc.constraints.dependencies import named
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Group, Node, failover_delay_ms
 from clussvc.model.ids import NodeId
@@ -32,10 +33,12 @@ def describe_wait(config: Config, group: Group) -> str:
 def remaining_delay_ms(config: Config, group: Group, down_ms: Mapping[NodeId, int]) -> int:
     """Return how much longer a released group waits for its owner. ``down_ms`` is how long each node has been down.
 
-    A move that an administrator requests ends the wait.
+    A move that an administrator requests ends the wait. So does that of a provider that the group must follow.
     """
     owner = config.nodes.get(group.owner) if group.awaits_owner and group.owner is not None else None
     if owner is None or owner.up or owner.evicting or group.move is not None:
+        return 0
+    if any(provider.owned not in (None, owner.id) for provider in named(config, group.firm_local_dependencies)):
         return 0
     return max(0, failover_delay_ms(group) - down_ms.get(owner.id, 0))
 

@@ -89,6 +89,8 @@ def describe_series(series: list[Interruption]) -> str:
         what = "stalled"
     elif kinds == {InterruptionKind.CRASH}:
         what = "crashed"
+    elif InterruptionKind.CRASH in kinds:
+        what = "crashed or lost its lease"
     elif InterruptionKind.TOLERATED_PAUSE in kinds:
         what = "stalled or lost its lease"
     else:

@@ -99,6 +99,7 @@ class Quantity(NamedTuple):
     signed: bool = False
     usually_seconds: bool = False
     """It is stored in milliseconds, but a small number without a unit almost always means seconds."""
+    has_keywords: bool = False
 
     def shown(self, value: object) -> str:
         """Format a stored value."""
@@ -121,7 +122,8 @@ class Quantity(NamedTuple):
         """Convert a typed value. Raises ValueError. Hexadecimal numbers and keywords are left to the service."""
         if self.unset and text.strip().casefold() == self.unset:
             return "-1"
-        if self.unit and not text.strip().casefold().startswith(("0x", "auto", "measured")):
+        is_keyword = self.has_keywords and text.strip().isalpha()
+        if self.unit and not is_keyword and not text.strip().casefold().startswith(("0x", "auto")):
             return str(parse(text, self.unit))
         return text
 
@@ -137,7 +139,8 @@ COMMON: Final[Mapping[str, Quantity]] = {
         ("RetryPeriodOnFailure", Quantity("ms", "backoff", usually_seconds=True)),
         ("TimingQuietPeriod QuarantinePeriod QuarantineDuration", Quantity("s")),
         ("MinHealthyTime", Quantity("s")),
-        ("FailbackDelay FailoverDelay SuspendTimeout FencingDelay FencingTieDelay", Quantity("s")),
+        ("FailoverDelay", Quantity("s", has_keywords=True)),
+        ("FailbackDelay SuspendTimeout FencingDelay FencingTieDelay", Quantity("s")),
         ("UtcOffsetMinutes", Quantity("min", signed=True)),
         ("FailoverPeriod", Quantity("h")),
         ("FailbackWindowStart FailbackWindowEnd", Quantity(unset="none")),

@@ -149,7 +149,11 @@ def validate_timing(session: Session, seconds: int | None) -> Screen:
     fits = [
         f"{one['profile']}: {'fits' if one['fits'] else 'does not fit'}; {one['because']}" for one in data["profiles"]
     ]
-    if data["recommended"]:
+    if data["recommended"] and data["profile"] == "auto":
+        verdict = (
+            f"Recommended: keep auto. The fastest fixed profile for these {seconds} s would be {data['recommended']}."
+        )
+    elif data["recommended"]:
         verdict = f"Recommended: {data['recommended']}."
     else:
         verdict = "No profile tolerates these delays; find out what delays this machine or its network."

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.diagnostics.prediction import expected_outages
+from clussvc.diagnostics.prediction import Loss, expected_outages
 from clussvc.global_update.updates import (
     AdoptDefaults,
     ConfirmNodeDown,
@@ -16,6 +16,8 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.starts import NOT_SUSPENDABLE
 from clussvc.model.settings import auto_timing
 from clussvc.resources.types.catalogue import built_in_declarations
+from tests.simulation.test_node_health import move
+from tests.simulation.test_suspension import pause
 from tests.simulation.waiting.hindsight import Fault, add_fence_devices, outages_ms, start_group
 from tests.simulation.world import FenceAgent, World, new_resource
 
@@ -170,3 +172,47 @@ def test_a_pause_lengthens_the_lease_for_a_slow_group_until_it_gets_the_measured
         outages_ms(world, Fault("pause", "n1", 2_000), [group])
 
         assert (world.config.timing.lease_ms == 500) == adopts
+
+
+def test_a_provider_stays_for_the_delay_of_its_dependent_unless_it_has_its_own(world):
+    provider, dependent = start_group(world, "db", 50), start_group(world, "app", 50)
+    configure(world, dependent, FirmLocalDependencies=("db",), FailoverDelay=20)
+    outages_ms(world, PAUSE, [provider, dependent])
+    assert world.behaviour.data.resumes == 2
+
+    configure(world, provider, FailoverDelay=1)
+    assert assert_predicts_the_crash(world, provider, dependent)[dependent] < 3_000
+
+
+def test_a_recovery_time_covers_the_node_of_a_provider(world):
+    start_group(world, "db", 5_000)
+    dependent = start_group(world, "app", 500, on="n2")
+    configure(world, dependent, FirmDependencies=("db",), RecoveryTime=3_000)
+
+    outage = predicted(world, dependent)
+
+    assert (outage.node, outage.misses_recovery_time) == ("n1", True)
+    assert outage in Loss(world.config, [world.node("n1").id], 0).outages()
+
+
+def test_with_required_fencing_a_set_delay_wins_until_a_move_ends_it(world):
+    add_fence_devices(world)
+    assert world.do(SetClusterProperties(common={"FencingRequired": 1})) is None
+    patient, hurried = start_group(world, "patient", 50), start_group(world, "hurried", 50)
+    configure(world, patient, FailoverDelay=20)
+    configure(world, hurried, RecoveryTime=6_000)
+    world.suspend("n1")
+    world.run_for(8_000)
+    assert world.node("n1").power == 0
+
+    assert world.do(move(world, patient, "n2"), on="n2") is None
+    world.run_until(lambda: world.online_on(patient) == "n2", limit_ms=2_000)
+
+
+def test_a_pause_of_all_nodes_does_not_lengthen_the_failback_delay(world):
+    for _ in range(2):
+        pause(world, "n1", "n2", "n3")
+        world.run_for(2_000)
+
+    machine = world.node("n1")
+    assert [uptime.losses for uptime in machine.core.view(machine.clock.now_ms).trials.values()] == [0, 0, 0]
