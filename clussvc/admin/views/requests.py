@@ -37,6 +37,8 @@ _VERBS: Final = {
 def describe_request(method: str, name: str) -> str:
     """Return a phrase such as "start group 'WEB'" for the change ``Group.online`` with that first argument."""
     object_, _, action = method.partition(".")
+    if object_ == "SelfFence":
+        return f"{action} self-fencing"
     if object_ not in _KINDS:
         return f"change the cluster ({name[:100]!r})" if name else "change the cluster"
     kind = _KINDS[object_]

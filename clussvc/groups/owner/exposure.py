@@ -12,8 +12,7 @@ from clussvc.groups.owner.suspension import Suspension, suspension_limit_ms
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated
-from clussvc.recovery.starts import started_resources, unmeasured_resources
-from clussvc.recovery.waits import waits_in
+from clussvc.recovery.starts import started_resources
 
 SLOW_START_MS: Final = 1_000
 REMEMBERED_MS: Final = 24 * 3_600_000
@@ -42,9 +41,8 @@ def slow_group_without_wait(config: Config) -> Group | None:
     It may run on any node, because a pause has made it fail over by the time that it is measured.
     """
     for group in groups_with_former_delay(config):
-        if group.parallel:
-            continue
-        if any(unmeasured_resources(config, group)) or waits_in(config).cost_ms(group) > SLOW_START_MS:
+        starts = [] if group.parallel else [resource.start for resource in started_resources(config, group)]
+        if not all(starts) or sum(start.expected_ms for start in starts if start) > SLOW_START_MS:
             return group
     return None
 
