@@ -233,6 +233,8 @@ class FenceCoordinator:
             if attempt is not None:
                 self._verify(table, member, attempt)
                 if attempt.awaits_result:
+                    # The history dates the outage by the silence in the reason, which grows while the device works.
+                    attempt.reason = reason or attempt.reason
                     continue
             if not member.up and runs_nothing(config, table, member, now_ms):
                 self._cancel(member)

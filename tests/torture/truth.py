@@ -92,8 +92,22 @@ def check_status(claims: Sequence[Claim], lines: Iterable[Line], delay_ms: int) 
     for claim in claims:
         there = times[claim.group, claim.owner]
         if bisect_left(there, claim.from_ms - delay_ms) == bisect_left(there, claim.to_ms + HISTORY_DELAY_MS):
+            if _was_lost_while_starting(claim, claims, times):
+                continue
             found.append(f"{claim.asked} showed {claim.group} on {claim.owner} at {claim.to_ms} ms")
     return Check(violation="groups shown as online that did not run", checked=len(claims), found=found)
+
+
+def _was_lost_while_starting(claim: Claim, claims: Sequence[Claim], times: Mapping[tuple[str, str], list[int]]) -> bool:
+    """Return whether the owner was shown only briefly between two runs, so that it failed before the first line."""
+    written = sorted(at_ms for (group, _), own in times.items() if group == claim.group for at_ms in own)
+    after = bisect_left(written, claim.from_ms)
+    if not 0 < after < len(written) or written[after] - written[after - 1] <= 500:
+        return False
+    same = (other for other in claims if (other.group, other.owner) == (claim.group, claim.owner))
+    shown_ms = [other.from_ms for other in same if written[after - 1] <= other.from_ms <= written[after]]
+    is_former_owner = written[after - 1] in times[claim.group, claim.owner]
+    return not is_former_owner and max(shown_ms) - min(shown_ms) < 2_000
 
 
 def check_history(
