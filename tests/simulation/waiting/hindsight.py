@@ -119,6 +119,7 @@ def check_fault(world, fault, starts_ms):
             start = f"{group} on {owners[group]}, which starts in {starts_ms[group]} ms,"
             raise BoundExceeded(f"after {fault}, {start} was down for {outage_ms} ms instead of {allowed_ms} ms")
     assert not world.fenced, f"after {fault}, a healthy machine would have reset itself"
+    world.run_for(500)  # A fence device may still be at work.
     if not world.node(fault.node).alive:
         world.start(fault.node)
     world.run_until(lambda: len(world.members()) == len(world.nodes))
