@@ -90,9 +90,12 @@ class OutageTracker:
     def _phase_of(self, peer: NodeId, now_ms: int) -> NodePhase | None:
         context = self._context
         heartbeat, silent_ms = context.table.last(peer), context.table.silent_ms(peer, now_ms)
-        if heartbeat is None or silent_ms is None or silent_ms > context.timing.lease_ms:
+        if heartbeat is None or silent_ms is None:
             return None
-        return heartbeat.phase
+        member = context.config.nodes.get(peer) if context.config and context.phase is NodePhase.MEMBER else None
+        # A new process runs no groups before the log admits it, however old its last heartbeat is.
+        awaits_admission = member is not None and member.up and heartbeat.boot > member.boot
+        return heartbeat.phase if awaits_admission or silent_ms <= context.timing.lease_ms else None
 
     def admitted(self, config: Config) -> None:
         """End the outage and prepare its report."""
