@@ -96,7 +96,7 @@ class Loss:
 
     def _restart(self, group: Group, providers: list[ExpectedOutage]) -> ExpectedOutage:
         """Return the outage of a group on another node, which restarts when its last provider is back."""
-        last = max(providers, key=lambda provider: (provider.total_ms is None, provider.total_ms or 0))
+        last = max(providers, key=_severity)
         start_ms = self._waits.start_ms(group)
         return replace(
             last,
@@ -206,8 +206,21 @@ def expected_outages(config: Config, groups: Sequence[Group], now_ms: int) -> di
             losses = (loss_of(other.owned) for other in needed if other.owned is not None)
             candidates += [loss.outage_of(member) for loss in losses if loss.interrupts(member)]
         if candidates:
-            outages[group.id] = max(candidates, key=lambda outage: outage.misses_recovery_time)
+            outages[group.id] = _most_relevant(candidates)
     return outages
+
+
+def _most_relevant(candidates: list[ExpectedOutage]) -> ExpectedOutage:
+    """Return the first that misses the objective, or else the first. Its text also names a longer one."""
+    chosen = max(candidates, key=lambda outage: outage.misses_recovery_time)
+    worst = max([chosen, *candidates], key=_severity)
+    if worst is chosen:
+        return chosen
+    return replace(chosen, text=f"{chosen.text} Without {worst.node}, it {describe_duration(worst)}.")
+
+
+def _severity(outage: ExpectedOutage) -> tuple[bool, int]:
+    return outage.total_ms is None, outage.total_ms or 0
 
 
 def groups_with_recovery_time(config: Config) -> list[Group]:

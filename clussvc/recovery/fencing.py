@@ -29,6 +29,13 @@ def failover_awaits_fence(config: Config, node: NodeId) -> bool:
 
 def fencing_delay_ms(config: Config, node: NodeId) -> int:
     """Return for how long after the detection time the groups of a silent node keep it from being fenced."""
+    known_ms = waits_in(config).fencing_delays_ms
+    if node not in known_ms:
+        known_ms[node] = _fencing_delay_ms(config, node)
+    return known_ms[node]
+
+
+def _fencing_delay_ms(config: Config, node: NodeId) -> int:
     if config.level < STARTS_LEVEL or failover_awaits_fence(config, node):
         return _common_wait_ms(config, node)
     waits = waits_in(config)

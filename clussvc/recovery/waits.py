@@ -59,6 +59,8 @@ class Waits:
         self._costs_ms: dict[GroupId, int] = {}
         self._deadlines_ms: dict[GroupId, int] = {}
         self._waits: dict[GroupId, Wait] = {}
+        self.fencing_delays_ms: dict[NodeId, int] = {}
+        """The results of :mod:`clussvc.recovery.fencing` so far."""
 
     def of(self, group: Group) -> Wait:
         """Return the wait that would begin if the group's owner fell silent now."""

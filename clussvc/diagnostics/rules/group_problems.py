@@ -40,6 +40,7 @@ from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import host_warnings_of
 from clussvc.patching.report import patch_advice
+from clussvc.recovery.fencing import patience_ms
 from clussvc.resource_manager import check_policy
 from clussvc.resource_manager.alternatives import is_idle, permits_group, without_spares
 from clussvc.resource_manager.checkpoints import unsaved_warnings
@@ -192,9 +193,19 @@ def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:
             cause=f"{config.node_name(view.node)} reaches no coordinator, so it gets no reports from the owner {owner}",
             next_step=f"Fix the failed links, disks or nodes. Until then, the status on {owner} shows its state.",
         )
+    since_ms = silent_since_ms(view, group.owned, snapshot.now_ms)
+    if group.owned is not None and config.fencing_required and not view.tie and config.fence_devices_of(group.owned):
+        patience_s = patience_ms(config, group.owned) // 1_000
+        left_s = patience_s - (snapshot.now_ms - since_ms) // 1_000
+        if left_s > 0 and patience_s > config.fencing_delay_s:
+            return problem(
+                cause=f"its owner {owner} is silent, and is fenced when its groups stop waiting, in about {left_s} s",
+                since_ms=since_ms,
+                next_step=advice("To end the wait:", "group move", group=_leader(config, group).name),
+            )
     return problem(
         cause=f"its owner {owner} is unreachable",
-        since_ms=silent_since_ms(view, group.owned, snapshot.now_ms),
+        since_ms=since_ms,
         next_step=advice("See why:", "explain", name=owner),
     )
 
@@ -271,20 +282,24 @@ def _why_no_owner(snapshot: Snapshot, group: Group, resources: list[Resource]) -
     return None
 
 
+def _leader(config: Config, group: Group) -> Group:
+    """Return the group whose move this one follows, or the group itself."""
+    below = closure(group, lambda member: named(config, member.firm_local_dependencies))
+    return [group, *(provider for provider in below if not provider.parallel)][-1]
+
+
 def _awaiting_owner(snapshot: Snapshot, group: Group) -> Problem:
     config = snapshot.config
     assert group.owner is not None
     owner = config.nodes[group.owner]
     left_ms = remaining_delay_ms(config, group, {owner.id: max(0, snapshot.now_ms - owner.down_ms)})
-    below = closure(group, lambda member: named(config, member.firm_local_dependencies))
-    leader = [group, *(provider for provider in below if not provider.parallel)][-1]
     return of_group(config, group)(
         code="no-owner",
         health=Health.UNKNOWN,
         summary=f"{group.name} waits for {owner.name}",
-        cause=f"{describe_wait(config, group)}, and fails over in about {-(-left_ms // 1_000)} s",
+        cause=f"unless that node returns, it fails over in about {-(-left_ms // 1_000)} s (FailoverDelay)",
         since_ms=owner.down_ms,
-        next_step=advice("To start it on another node now:", "group move", group=leader.name),
+        next_step=advice("To start it on another node now:", "group move", group=_leader(config, group).name),
     )
 
 

@@ -31,7 +31,7 @@ _REMEDIES = {
     "detection": "Choose a faster TimingProfile",
     "wait": "Shorten the FailoverDelay of the node's groups",
     "fencing": "Shorten FencingDelay, or FencingTieDelay if fencing breaks ties",
-    "backlog": "Reduce the writes or speed up the replica",
+    "backlog": "Resume a paused replay, reduce the writes or speed up the replica",
     "start": "Make the group and those that it depends on start faster, and measure that with a move",
 }
 
@@ -59,6 +59,8 @@ def _remedy(group: Group, outage: ExpectedOutage) -> str:
     if outage.total_ms is None:
         check = command("simulate", "node", outage.node, "down")
         return f"Start any node that is down, or add a node, a witness or possible owners. Check with: {check}"
+    if outage.backlog_ms:
+        return f"{_REMEDIES['backlog']}. A shorter wait would not help, because the replay continues during it."
     if outage.wait_reason is WaitReason.SET and outage.total_ms - outage.wait_ms <= outage.recovery_time_ms:
         return f"Let the cluster fit the wait: {command('group', 'set', group.name, 'FailoverDelay=measured')}"
     parts = parts_of(outage)
@@ -92,8 +94,8 @@ def _cut_short(group: Group, node: str, common_ms: int) -> Problem:
     return _about(group).warning(
         "wait-cut-short",
         f"{group.name} would wait only {seconds(common_ms)} for {node}",
-        f"Lengthen the shortest FailoverDelay or RecoveryTime on {node}, or keep that group on another node.",
-        cause="its groups fail over together when it is fenced, and one of them allows no more",
+        f"Give the groups on {node} the same FailoverDelay, or keep those that cannot wait on another node.",
+        cause="its groups fail over together after the fence, and another one must do so sooner",
     )
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.prediction import Loss, expected_outages
 from clussvc.global_update.updates import (
     AdoptDefaults,
@@ -39,6 +40,13 @@ def predicted(world, group):
     return expected_outages(world.config, [world.config.groups[group]], 0)[group]
 
 
+def problem_of(world, name):
+    machine = world.node("n2")
+    view = machine.core.view(machine.clock.now_ms)
+    now_ms = world.entries[-1][0].at_ms
+    return next(problem for problem in Assessment(world.config, view, now_ms).problems if problem.group == name)
+
+
 def assert_predicts_the_crash(world, *groups):
     world.run_for(1_000)
     expected = {group: predicted(world, group).total_ms for group in groups}
@@ -66,6 +74,7 @@ def test_nobody_waits_for_an_owner_that_turns_out_to_be_gone(world, proof):
     world.crash("n1")
     world.run_for(2_000)
     assert not world.running_on(group)
+    assert problem_of(world, "slow").summary == "slow waits for n1"
 
     node = world.config.node_named("n1")
     if proof == "rebooted":
@@ -187,7 +196,9 @@ def test_a_provider_stays_for_the_delay_of_its_dependent_unless_it_has_its_own(w
 def test_a_recovery_time_covers_the_node_of_a_provider(world):
     start_group(world, "db", 5_000)
     dependent = start_group(world, "app", 500, on="n2")
-    configure(world, dependent, FirmDependencies=("db",), RecoveryTime=3_000)
+    configure(world, dependent, FirmDependencies=("db",))
+    assert "Without n1, it would be down for about 11.0 s" in predicted(world, dependent).text
+    configure(world, dependent, RecoveryTime=3_000)
 
     outage = predicted(world, dependent)
 
@@ -204,6 +215,7 @@ def test_with_required_fencing_a_set_delay_wins_until_a_move_ends_it(world):
     world.suspend("n1")
     world.run_for(8_000)
     assert world.node("n1").power == 0
+    assert "stop waiting, in about 12 s" in problem_of(world, "patient").cause
 
     assert world.do(move(world, patient, "n2"), on="n2") is None
     world.run_until(lambda: world.online_on(patient) == "n2", limit_ms=2_000)
