@@ -56,9 +56,15 @@ def test_services_keep_working_after_a_patch_run_has_replaced_their_files(direct
     with Lab(directory=directory / direction) as lab:
         for node in lab.nodes:
             node.release = lab.directory / f"site-{node.name}"
-            node.release.symlink_to(before)
+            node.release.symlink_to(released(UNPINNED.commit))
         cluster = ConsistentCluster(lab)
-        cluster.form("vm")
+        cluster.form("vm")  # By the earlier release, so that both support its functional level.
+        for node in lab.nodes if direction == "downgrade" else ():
+            node.stop_service()
+            node.release.unlink()
+            node.release.symlink_to(before)
+            node.start_service()
+            cluster.wait_all_up()
         program = start_application(cluster, [node.name for node in lab.nodes])
         cluster.command("group", "WEB", "/prop", "MinHealthyTime=1")
         (lab.directory / "continue").touch()

@@ -72,6 +72,7 @@ def test_operators_move_and_pause_but_do_not_configure() -> None:
     of_operators = {each for each in exposed() if api.find(*each).role is Role.OPERATOR}
 
     assert of_operators == {
+        ("Node", "clear_failures"),
         (
             "Configuration",
             "adopt",
