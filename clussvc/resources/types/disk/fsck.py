@@ -15,6 +15,7 @@ from typing import Final
 from clussvc.linux.storage.file_systems import FileSystem, FsckResult, fsck_result, io_statistics
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
+from clussvc.resources.sdk.data_changes import report_data_change
 from clussvc.resources.types.base import Finished, Resource, text_property
 
 LONG_TIMEOUT_MS: Final = 24 * 3600_000
@@ -82,7 +83,7 @@ def check_before_mount(
         return
     log = _append_log(resource, argv[0], done.status, done.output)
     if verdict is FsckResult.REPAIRED:
-        resource.log_warning(f"{argv[0]} has repaired the file system of {disk}; its log is in `{log}`")
+        report_data_change(resource, f"{argv[0]} has repaired the file system of {disk}, which may have removed files")
         return
     fault = (
         f"{argv[0]} has found damage on {disk} that it cannot repair automatically"
@@ -91,7 +92,7 @@ def check_before_mount(
     )
     if resource.properties.get("ConditionalMount") != 0:
         raise ClusterError("disk-damaged", f"{fault}; its log is in `{log}`. {_repair_advice(found)}")
-    resource.log_error(f"{fault}; its log is in `{log}`. The disk is mounted anyway, because ConditionalMount is 0")
+    report_data_change(resource, f"{fault}. The disk is mounted anyway, because ConditionalMount is 0", error=True)
 
 
 def diagnose_mount_failure(resource: Resource, device: str, found: FileSystem, output: str) -> str:

@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc.linux.storage.file_systems import KINDS, UNKNOWN_KIND
 from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.data_changes import report_data_change
 from clussvc.resources.types.base import Process, Resource
 
 GROWTH_WARNING: Final = "disk-growth"
@@ -64,6 +65,7 @@ class FileSystemGrowth:
             self._fail(f"its tool ended with status {tool.ended}")
             self._resource.log_warning(f"growing the file system failed: {self._resource.last_output(500)}")
         else:
+            report_data_change(self._resource, f"the file system was grown to {self._handled_bytes >> 20} MB")
             self._resource.clear_warning(GROWTH_WARNING)
 
     def _fail(self, reason: str) -> None:

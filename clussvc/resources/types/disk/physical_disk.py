@@ -232,7 +232,7 @@ class PhysicalDisk(ResourceType):
         """Mount and unmount the file system, so that the kernel replays its journal after a crash."""
         self._mount(disk, device, point, found)
         mounted = unmounting.MountedDisk(device=device, point=point)
-        unmounting.release(mounted, grace_s=GRACE_S, warn=self.resource.log_warning)
+        unmounting.release(mounted, grace_s=GRACE_S, warn=self.resource.report_event)
         # The device is unmounted again, so a stop must not kill its users: they did not get it from this resource.
         self._record(device="", mount_id=None)
 
@@ -363,7 +363,7 @@ class PhysicalDisk(ResourceType):
     def _release(self, grace_s: float, sync_s: float | None) -> None:
         self.close()
         if self._undo_record is not None:
-            layers.release_layers(self._undo_record, grace_s=grace_s, sync_s=sync_s, warn=self.resource.log_warning)
+            layers.release_layers(self._undo_record, grace_s=grace_s, sync_s=sync_s, warn=self.resource.report_event)
             self._multipath.stop()
             self._undo_record = None
             self.resource.forget()

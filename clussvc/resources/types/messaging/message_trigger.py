@@ -14,6 +14,7 @@ from clussvc.model.resources.conditions import Condition
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.sdk.change_checks import command_line_verdicts
+from clussvc.resources.sdk.data_changes import report_data_change
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -58,6 +59,7 @@ class MessageTrigger(ServerType):
         version=2,
     )
     processes_only = True
+    _reported_failures = 0
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
@@ -82,6 +84,8 @@ class MessageTrigger(ServerType):
         if problems := self.ready(self.values):
             raise ClusterError("not-ready", "; ".join(problems))
         self._ready_file.unlink(missing_ok=True)
+        self._failures_file.write_text("")
+        self._reported_failures = 0
         port = self.resource.provider("Message Queuing").Port
         sign = {"Sign": str(self._ready_file), "ReadsSign": True}
         settings = json.dumps({**self.values, "Address": self.address, "Port": port, **sign})
@@ -95,7 +99,19 @@ class MessageTrigger(ServerType):
         if refusal := self._ready_file.read_text():
             remedy = "No message is handled until you correct Account, Password or VirtualHost, and restart the trigger"
             return self.resource.report_health(Condition.LOCKED_OUT, f"{refusal}. {remedy}")
+        self._report_failures()
         return True
+
+    def _report_failures(self) -> None:
+        failures = int(self._failures_file.read_text() or 0)  # It is empty while it is being written.
+        if failures > self._reported_failures:
+            count = failures - self._reported_failures
+            report_data_change(self.resource, f"failed messages were moved to {self.text('Queue')}.failed: {count}")
+            self._reported_failures = failures
+
+    @property
+    def _failures_file(self) -> Path:
+        return self._ready_file.with_suffix(".failed")
 
     @property
     def _ready_file(self) -> Path:

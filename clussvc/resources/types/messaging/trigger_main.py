@@ -43,6 +43,7 @@ def serve(settings: Mapping[str, Any]) -> None:
     channel.basic_qos(prefetch_count=1)
     channel.confirm_delivery()
     GuardedPath(settings["Sign"]).write_text("")
+    failures = 0
     for delivery, properties, body in channel.consume(queue):
         variables = {
             "MESSAGE_QUEUE": queue,
@@ -57,6 +58,8 @@ def serve(settings: Mapping[str, Any]) -> None:
                 channel.basic_publish("", failed, body, properties, mandatory=True)
             except pika.exceptions.NackError:
                 sys.exit(f"the queue {failed} is full, and the message stays in {queue}: empty it")
+            failures += 1
+            GuardedPath(settings["Sign"] + ".failed").write_text(str(failures))
         channel.basic_ack(delivery.delivery_tag)
     sys.exit(f"the queue {queue} was deleted")
 

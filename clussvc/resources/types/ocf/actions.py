@@ -24,6 +24,7 @@ from clussvc.resources.types.ocf import clones, paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.crm_shims import install_shims, take_unanswered
 from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
+from clussvc.resources.types.ocf.repairs import report_repair
 
 LOGGED_ACTIONS: Final = frozenset({"start", "stop", "promote", "demote", "reload", "reload-agent"})
 TIMEOUT_SHARE: Final = 0.9
@@ -94,7 +95,9 @@ class AgentActions:
 
     def require_success(self, action: str, more: Mapping[str, str]) -> None:
         """Like ``run_long_action``. Raises ClusterError(``agent-failed``)."""
-        self._check(action, self.run_long_action(action, more))
+        answer = self.run_long_action(action, more)
+        self._check(action, answer)
+        report_repair(self._resource, self.agent.type, answer.output)
 
     def notify(self, variables: Mapping[str, str], default_ms: int = 0) -> None:
         """Run the notify action. Raises ClusterError(``agent-failed``)."""

@@ -293,7 +293,7 @@ class OcfAgent(ResourceType):
             self._lifecycle.leave()
 
     def _release(self, grace_s: float) -> None:
-        release_disk(self._disk, grace_s, self.resource.log_warning)
+        release_disk(self._disk, grace_s, self.resource.report_event)
         self._disk = {}
         self.resource.forget()
 

@@ -228,7 +228,7 @@ class PostgreSQL(ResourceType):
             directory, self._disks(), user, is_first_start=not self._text("Version")
         )
         for name, path in rules.items():
-            self.resource.log_information(f"{name} named a file outside the group's disks; {path} is used instead")
+            self.resource.report_event(f"{name} named a file outside the group's disks; {path} is used instead")
         self.resource.properties["Version"] = data.version_of(directory)
         if (wal := directory / "pg_wal").is_symlink() and not wal.exists():
             problem = f"the WAL directory {wal.readlink()} does not exist on this node. Move it to a disk of the group"

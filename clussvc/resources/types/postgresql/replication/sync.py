@@ -323,7 +323,7 @@ class SyncStandbyManager(SyncSetKeeper):
         password, found = self._layout.password, self.query(ROLE_STATE)
         if (password, found) != self._password:
             if password == self._password[0]:
-                self._resource.log_warning(
+                self._resource.report_event(
                     f"the role {ROLE} was changed; its password was reset to the Password of the replicas"
                 )
             self.query(QUIET)

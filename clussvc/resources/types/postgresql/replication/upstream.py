@@ -14,6 +14,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.model.suggestions import command
+from clussvc.resources.sdk.data_changes import report_data_change
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
@@ -230,9 +231,10 @@ class Upstream:
         if kept := data_sets.kept_inside(self._layout):
             self._resource.log_warning(f"the replica cannot be rewound, because pg_rewind would remove {kept[0]}")
             return False
-        self._resource.report_event(
+        report_data_change(
+            self._resource,
             f"the data in {self._layout.data} have diverged from the primary and are rewound, which discards any "
-            "changes that the primary lacks"
+            "changes that the primary lacks",
         )
         source = f"--source-server={self.client_conninfo()}"
         save_node_files(self._layout)

@@ -13,7 +13,7 @@ import pytest
 
 from clussvc.linux.storage.file_systems import is_free
 from clussvc.linux.storage.mounts import mounts
-from clussvc.model.monitor_messages import TerminateResource
+from clussvc.model.monitor_messages import EventReported, TerminateResource
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.resources.conftest import spec
@@ -244,6 +244,22 @@ def test_the_agent_filesystem_is_offline_only_when_its_disk_is_free(modprobe: No
         with running(machine, f"mount --bind {machine.point} {backup}; umount {machine.point}", *PRIVATE) as container:
             assert "" == machine.offline(resource).detail
             assert (is_free(device), container.poll()) == (True, None)
+    finally:
+        output("losetup", "--detach", device)
+
+
+@pytest.mark.skipif(not os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Filesystem"), reason="needs resource-agents")
+def test_a_repair_by_the_agent_filesystem_is_an_event(modprobe: None, machine: Machine) -> None:
+    device = output(*ATTACH_LOOP, machine.disk())
+    try:
+        for request in (f"write {__file__} ledger", "clri /ledger", "ssv state 2"):
+            output("debugfs", "-w", "-R", request, device)
+        values = {"Agent": "Filesystem", "device": device, "directory": str(machine.point), "fstype": "ext4"}
+        resource = spec("agent", "OCF Agent", pending_timeout_ms=60_000, run_fsck="force", **values)
+        machine.driver.online(resource)
+        machine.offline(resource)
+        (event,) = (report for report in machine.driver.reports if isinstance(report, EventReported))
+        assert "has repaired" in event.text
     finally:
         output("losetup", "--detach", device)
 

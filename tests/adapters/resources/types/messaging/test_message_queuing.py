@@ -3,7 +3,7 @@
 import sys
 from dataclasses import replace
 
-from clussvc.model.monitor_messages import OpenResource, ProviderSpec, ResourceLogged
+from clussvc.model.monitor_messages import EventReported, OpenResource, ProviderSpec, ResourceLogged
 from tests.adapters.resources.types.conftest import FIRST, SECOND, needs, refusal
 from tests.adapters.resources.types.test_health_contract import warning
 from tests.waiting import wait_until
@@ -55,11 +55,12 @@ def test_messages_survive_a_kill_and_trigger_a_program(site):
     locked_out = site.online(site.resource("Message Trigger", Password="other", **values))
     assert "ACCESS_REFUSED" in warning(site, locked_out, "server-locked-out")
     site.kill(locked_out)
-    trigger = site.online(site.resource("Message Trigger", Password=PASSWORD, **values))
+    trigger = site.online(site.resource("Message Trigger", Password=PASSWORD, is_alive_interval_ms=500, **values))
     wait_until(lambda: "two" in done.read_text(), "the last message is handled")
     assert done.read_text() == "one nobody\ntwo nobody\n"
     failed = site.run(sys.executable, "-c", CLIENT + FAILED)
     assert failed == "bad exit status 3\nslow it exceeded its TimeLimit of 3 s"
+    site.driver.wait(EventReported, lambda event: "moved to orders.failed" in event.text)
 
     # The broker's user can write this file, and RabbitMQ's tools run it.
     (site.disk / "queues/rabbitmq-env.conf").write_text(f"id -un >{done}\n")
