@@ -19,7 +19,16 @@ from clussvc.global_update.apply.fencing import end_pending_fence
 from clussvc.global_update.apply.quorum.witness import closed_for_new_process
 from clussvc.global_update.apply.suspension import without_waits
 from clussvc.global_update.checks.constraints import with_valid_limits
-from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
+from clussvc.global_update.result import (
+    Accepted,
+    Result,
+    all_offline,
+    event_records,
+    find_node,
+    with_groups,
+    with_node,
+    with_resources,
+)
 from clussvc.global_update.updates import (
     ClearQuarantine,
     ConfirmNodeDown,
@@ -55,6 +64,7 @@ from clussvc.model.reports import (
     voters_changed,
 )
 from clussvc.model.resources.clone_state import is_orphaned
+from clussvc.model.resources.failures import failed_operation
 from clussvc.model.resources.node_attributes import (
     ATTRIBUTES_LEVEL,
     ATTRIBUTES_MAX,
@@ -101,6 +111,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
     )
     if update.boot != node.boot:
         released = closed_for_new_process(released)
+        released = _without_failures_on(released, node)
         ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
         released = with_groups(released, (replace(each, may_resume=False) for each in ended))
     released = mark_for_failback(released, admitted)
@@ -111,6 +122,25 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
             "node.up", message, kind="node", subject=node.name, because=because, event_id=1062, node=node.name
         ),
     )
+
+
+def _without_failures_on(config: Config, node: Node) -> Config:
+    """Drop the failure records of a restarted node, so that groups no longer avoid it.
+
+    A stop failure stays. It may have caused the reboot, and a failback would then cause the next one.
+    """
+    if config.level < 4:
+        return config
+    changed = []
+    for resource in config.resources.values():
+        kept = tuple(
+            failure
+            for failure in resource.failures
+            if failure.node != node.id or failed_operation(failure.detail) == "stop"
+        )
+        if kept != resource.failures:
+            changed.append(replace(resource, failures=kept))
+    return with_resources(config, changed) if changed else config
 
 
 def _next_incarnation(node: Node, update: NodeUp) -> Node:
