@@ -112,6 +112,10 @@ VALIDATION: Final = {
     "unsafe-setting": "A server's configuration has an unsafe setting.",
     "versions-differ": "A resource's script, image or server differs between nodes.",
     "property-mistake": "A property is misspelled, or has a wrong value.",
+    "path-order": "A resource starts after a disk because of their paths.",
+    "path-disk-offline": "A disk is set to offline, although a resource that may use it is not.",
+    "path-order-reversed": "Dependencies make a resource start before the disk that holds one of its paths.",
+    "path-in-other-group": "A path or mount point is on the disk of another group.",
     "claim-conflict claim-invalid": (
         "Two resources use the same unit, directory, port or address, or a claim is malformed."
     ),

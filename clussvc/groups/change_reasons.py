@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.constraints.availability import Availability, availability, unmet_requirement
+from clussvc.constraints.availability import Availability, availability, may_be_running, unmet_requirement
 from clussvc.constraints.dependencies import firm_providers, instances_or_self
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.states import MoveCause, StateChangeReason
@@ -41,18 +41,25 @@ def move_reason(config: Config, group: Group) -> StateChangeReason | None:
     if group.move.cause is not MoveCause.DEPENDENCY or group.owner is None:
         return REASON_BY_CAUSE[group.move.cause]
     below = (member for provider in firm_providers(config, group) for member in instances_or_self(config, provider))
-    follows = any(_stops_as_planned(config, provider) for provider in below)
+    reasons = {_provider_reason(config, provider) for provider in below}
+    if StateChangeReason.ADMINISTRATOR in reasons:
+        return StateChangeReason.ADMINISTRATOR
+    follows = any(reason is not None and reason.is_planned for reason in reasons)
     if follows or unmet_requirement(config, group, Availability.ONLINE) is None:
         return StateChangeReason.MOVE
     return StateChangeReason.DEPENDENCY
 
 
-def _stops_as_planned(config: Config, group: Group) -> bool:
+def _provider_reason(config: Config, group: Group) -> StateChangeReason | None:
+    """Return why a provider is about to stop, if it is."""
     if group.released:
-        return False
-    if (reason := move_reason(config, group)) is not None:
-        return reason.is_planned
-    return availability(config, group) in (Availability.OFFLINE, Availability.MOVING)
+        return None
+    if group.move is not None:
+        return move_reason(config, group)
+    if group.instance_of is not None and not may_be_running(config, group):
+        return None  # Another instance has served since this one was stopped.
+    is_requested = availability(config, group) in (Availability.OFFLINE, Availability.MOVING)  # A stop or a restart.
+    return StateChangeReason.ADMINISTRATOR if is_requested else None
 
 
 def stop_reason(group: Group, resource: Resource, local: LocalResource, *, restarts: bool = False) -> StateChangeReason:
@@ -63,5 +70,6 @@ def stop_reason(group: Group, resource: Resource, local: LocalResource, *, resta
         return StateChangeReason.FAILOVER
     if local.stays_failed:
         return StateChangeReason.UNKNOWN
-    requested = restarts or resource.restarting or not resource.persistent_state
+    # A group that waits while it still runs was started again before its requested stop had finished.
+    requested = group.waiting or restarts or resource.restarting or not resource.persistent_state
     return StateChangeReason.ADMINISTRATOR if requested else StateChangeReason.DEPENDENCY

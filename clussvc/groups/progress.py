@@ -54,6 +54,9 @@ from clussvc.model.view import LiveView
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.dependency import graph_of, providers_closure
 from clussvc.resource_manager.known_types import find_type
+from clussvc.resource_manager.paths.implied import (
+    members_with_implied,
+)
 from clussvc.resource_manager.restart_policy import RESTART_BACKOFF_MS
 
 FAILURE_STANDS_MS = 1_500
@@ -230,7 +233,7 @@ def _failed_start(config: Config, view: LiveView, resource: Resource) -> Progres
             return Progress(stage=Stage.FAILED, why=why)
         if member.state is not ResourceState.OFFLINE or _online_stage(config, status) is not Stage.FAILED:
             continue
-        providers = providers_closure(graph_of(config.resources_of(member.group)), (member.id,))
+        providers = providers_closure(graph_of(members_with_implied(config, member.group)), (member.id,))
         # A start clears the failure records at once, while the state stays Failed until the owner reports.
         recent = (other for other in _failed_resources(config, status) if other.failures)
         failed = [_with_cause(other, view) for other in recent if other.id in providers]

@@ -18,6 +18,10 @@ from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import without_content
 from clussvc.resource_manager.dependency import graph_of, is_optional, providers_closure
 from clussvc.resource_manager.known_types import find_type, has_capability, is_disk, type_of
+from clussvc.resource_manager.paths.implied import (
+    members_with_implied,
+    with_implied,
+)
 
 PROVIDERS_MAX: Final = 64
 """Maximum number of providers that are passed on, nearest first. Real dependency trees are much smaller."""
@@ -63,8 +67,9 @@ def _absent_paths(config: Config, resource: Resource, node: NodeId) -> tuple[str
         sources += [(members[one.resource], one.path) for one in config.checkpoints.values() if one.resource in members]
         paths = [path.rstrip("/") for source, path in sources if path and not _is_online_on(config, source, node)]
     below = [member for home in local for member in config.resources_of(home.id)]
-    if resource.depends_on:
-        closure = providers_closure(graph_of(config.resources_of(group.id)), resource.depends_on)
+    direct = with_implied(config, resource).depends_on
+    if direct:
+        closure = providers_closure(graph_of(members_with_implied(config, group.id)), direct)
         below += [config.resources[key] for key in closure]
     may_mount = any(_may_mount(config, member) and not _is_online_on(config, member, node) for member in below)
     return (*paths, "/") if may_mount else tuple(paths)
@@ -134,7 +139,8 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
         yield replica
     needs_replicas = has_capability(config, resource, Capability.NEEDS_REPLICAS)
     visited = {resource.id}
-    level = [resource]
+    # A disk verifies that the disk below it is mounted. For others, an implied disk would change their relative paths.
+    level = [with_implied(config, resource) if is_disk(config, resource) else resource]
     count = 0
     while level:
         following: list[Resource] = []

@@ -12,6 +12,9 @@ from clussvc.model.resources.traits import Capability
 from clussvc.replication.rules.exclusions import has_modes
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.known_types import has_capability
+from clussvc.resource_manager.paths.implied import (
+    with_implied,
+)
 
 PROMOTION_MS: Final = 200
 """Assumed for a replicated database that has not changed its primary yet."""
@@ -24,7 +27,7 @@ def started_resources(config: Config, group: Group) -> list[Resource]:
 
 def longest_path_ms(config: Config, resources: Sequence[Resource], durations_ms: Mapping[ResourceId, int]) -> int:
     """Return when the last resource that clients need is online. Independent branches start in parallel."""
-    providers = {resource.id: resource.depends_on for resource in resources}
+    providers = {resource.id: with_implied(config, resource).depends_on for resource in resources}
     online_ms: dict[ResourceId, int] = {}
     for key in TopologicalSorter(providers).static_order():
         begins_ms = max((online_ms[provider] for provider in providers.get(key, ())), default=0)

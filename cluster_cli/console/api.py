@@ -67,5 +67,8 @@ def _watch(session: Session, index: int, holds_quorum: bool, matching: str) -> d
 def _group(session: Session, name: str) -> dict[str, Any]:
     """Return a group's health, with a drawing of its dependencies."""
     group = session.call(api.group.health(name))
-    rows = [{**each, "state": each["observed"], "needs": each["depends_on"]} for each in group["resources"]]
+    rows = [
+        {**each, "state": each["observed"], "needs": [*each["depends_on"], *each.get("implied_dependencies", ())]}
+        for each in group["resources"]
+    ]
     return {**group, "drawing": drawings.dependencies(rows)}

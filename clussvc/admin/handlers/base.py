@@ -39,6 +39,7 @@ from clussvc.admin.checks.constraint_changes import feasibility_notes, level_ref
 from clussvc.admin.checks.eviction import eviction_notes
 from clussvc.admin.checks.locks import deletion_refusal, deployment_refusal, lock_notes
 from clussvc.admin.checks.names import new_name, resolve_name
+from clussvc.admin.checks.paths.mount_notes import mount_notes
 from clussvc.admin.checks.probes import start_refusal
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
@@ -471,6 +472,7 @@ class Handler:
             refusal = refusal or deployment_refusal(self.config, proposed, self.caller.operation)
             refusal = refusal or start_refusal(self.access, proposed, self.notes)
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
+            self.notes += mount_notes(self.config, proposed, self.access.node_id())
             self.notes += lock_notes(self.config, proposed)
             self.notes += eviction_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)

@@ -43,6 +43,9 @@ from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import Advice, command
 from clussvc.model.tags import tag_of
+from clussvc.resource_manager.paths.implied import (
+    with_implied,
+)
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import ClusterReport
@@ -345,7 +348,7 @@ class InsightHandler(Handler):
                 "state": "" if config.groups[each.group].parallel else each.state.value,
                 "group": config.groups[each.group].name,
                 "node": config.node_name(config.groups[each.group].owned),
-                "needs": [config.resources[below].name for below in each.depends_on],
+                "needs": [config.resources[below].name for below in with_implied(config, each).depends_on],
                 "disks": [
                     text for claim, text in claimed(self.type_info(each.type), each.private) if claim.kind == "disk"
                 ],

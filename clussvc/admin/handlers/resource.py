@@ -10,6 +10,7 @@ from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
+from clussvc.admin.checks.paths.implied_requests import with_implied_starts, with_implied_stops
 from clussvc.admin.checks.promotion import (
     ban_refusal,
     force_refusal,
@@ -162,11 +163,12 @@ class ResourceHandler(Handler):
         resource = self.resource(name)
         online = updates.OnlineResource(resource=resource.id)
         group = self.config.groups[resource.group]
-        return online_during_maintenance(self.config, group, with_best_placement(self.config, group, online))
+        placed = online_during_maintenance(self.config, group, with_best_placement(self.config, group, online))
+        return with_implied_starts(self.config, resource, placed)
 
     @makes(api.resource.offline)
     def offline(self, name: str) -> Update:
-        return updates.OfflineResource(resource=self.resource(name).id)
+        return with_implied_stops(self.config, self.resource(name))
 
     @makes(api.resource.restart)
     def restart(self, name: str) -> Update:

@@ -40,6 +40,9 @@ from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
+from clussvc.resource_manager.paths.implied import (
+    implied_reasons,
+)
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import ClusterRow, QuorumStatus
@@ -262,6 +265,9 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> ResourceR
     }
     if resource.alternatives:
         row["alternatives"] = alternatives_of(config, resource)
+    implied = implied_reasons(config, resource)
+    if implied:
+        row["implied_dependencies"] = implied
     if not resource.enabled:
         row["disabled"] = True
     if resource.active_warnings:

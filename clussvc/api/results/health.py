@@ -94,6 +94,7 @@ class _Managed(_Observed):
 
 
 class ResourceHealth(_Managed):
+    implied_dependencies: NotRequired[dict[str, str]]
     type: str
     type_name: str
     disabled: bool

@@ -138,6 +138,7 @@ class ResourceRow(_Stateful):
     instance_of: str | None
     instances: list["ResourceRow"]
     moving: bool
+    implied_dependencies: NotRequired[dict[str, str]]
     alternatives: NotRequired[str]
     disabled: NotRequired[bool]
     warnings: NotRequired[list[str]]

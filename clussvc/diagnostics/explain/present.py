@@ -31,6 +31,10 @@ from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.dependency import is_blocked_by
+from clussvc.resource_manager.paths.implied import (
+    implied_reasons,
+    with_implied,
+)
 
 _LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
 _TIMED_MAX = 5
@@ -73,7 +77,9 @@ def describe_resource(found: Assessment, resource: Resource) -> Iterator[str]:
     """Describe a resource's state and its problems."""
     config = found.config
     for member in resource_instances(config, resource) or [config.resources[resource.id]]:
-        yield _describe_state(found, member)
+        yield _describe_state(found, with_implied(config, member))
+    for disk, because in implied_reasons(config, resource).items():
+        yield f"It starts after {disk} and stops before it, because {because}."
     problems = own_problems(found, resource)
     yield from describe_problems([*problems, *underlying_problems(found, problems)])
 

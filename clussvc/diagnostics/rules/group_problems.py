@@ -46,6 +46,9 @@ from clussvc.resource_manager.alternatives import is_idle, permits_group, withou
 from clussvc.resource_manager.checkpoints import unsaved_warnings
 from clussvc.resource_manager.dependency import is_blocked_by
 from clussvc.resource_manager.known_types import find_type, is_type_missing
+from clussvc.resource_manager.paths.implied import (
+    with_implied,
+)
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
@@ -245,7 +248,8 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
         cause = "it failed over too often"
         return problem(code="group-halted", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     unwanted = {each.id: each.name for each in resources if not each.persistent_state}
-    if stuck := next((each for each in down if is_blocked_by(each, unwanted)), None):
+    ordered = (with_implied(config, resource) for resource in down)
+    if stuck := next((each for each in ordered if is_blocked_by(each, unwanted)), None):
         needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
         summary, step = f"{stuck.name} cannot start", advice("To start both:", "resource start", resource=stuck.name)
         cause = f"it depends on {needed}, which is set to offline"

@@ -35,6 +35,9 @@ from clussvc.operations.rows import operation_row
 from clussvc.patching.report import next_window, open_window
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.known_types import find_type
+from clussvc.resource_manager.paths.implied import (
+    implied_reasons,
+)
 from clussvc.resources.types.manifests import BUILT_IN
 
 if TYPE_CHECKING:
@@ -211,7 +214,7 @@ def _resource_row(found: Assessment, resource: Resource) -> ResourceHealth:
     suspension = suspension_of(config, group, view)
     suspended = suspension is not None and any(each.id in suspension.resources for each in members)
     state = resource_summary(config, resource, view).state.value
-    return {
+    row: ResourceHealth = {
         "name": resource.name,
         "type": resource.type,
         "type_name": display_name(resource.type),
@@ -225,6 +228,10 @@ def _resource_row(found: Assessment, resource: Resource) -> ResourceHealth:
         ),
         "depends_on": [config.resources[each].name for each in resource.depends_on],
     }
+    implied = implied_reasons(config, resource)
+    if implied:
+        row["implied_dependencies"] = implied
+    return row
 
 
 def _combined_state(state: str, instances: Iterable[Sequence[Resource]]) -> str:

@@ -12,6 +12,7 @@ from clussvc.diagnostics.validate import groups, machines, redundancy
 from clussvc.diagnostics.validate.claims import claim_findings
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.diagnostics.validate.host.report import host_findings
+from clussvc.diagnostics.validate.mount_points import mount_findings
 from clussvc.diagnostics.validate.network_paths import path_findings
 from clussvc.diagnostics.validate.nlb_findings import farm_findings
 from clussvc.diagnostics.validate.resource_findings import property_findings, verdict_findings
@@ -56,6 +57,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from groups.probe_findings(snapshot)
     yield from property_findings(config, probes.groups)
     yield from switchover_findings(config, probes.groups)
+    yield from mount_findings(config, probes.groups)
     yield from claim_findings(config, probes)
     yield from verdict_findings(config, probes.verdicts)
     yield from suspension_findings(config, probes.groups, probes.suspension)

@@ -24,6 +24,9 @@ from clussvc.groups.reporting.what_if import Projection
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.resource_manager.dependency import blocked_by
+from clussvc.resource_manager.paths.implied import (
+    members_with_implied,
+)
 from clussvc.resource_manager.restart_policy import RestartVerdict, decide
 
 
@@ -128,7 +131,7 @@ def _restarted(before: Config, after: Config) -> set[ResourceId]:
         if each.restarting and not before.resources.get(each.id, each).restarting
     ]
     for resource in (*marked, *_told_to_fail(before, after)):
-        found |= {resource.id, *blocked_by({resource.id}, list(after.resources_of(resource.group)))}
+        found |= {resource.id, *blocked_by({resource.id}, members_with_implied(after, resource.group))}
     return found
 
 

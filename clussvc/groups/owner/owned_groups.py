@@ -37,6 +37,7 @@ from clussvc.groups.owner.suspension import Suspension, begin_suspension, suspen
 from clussvc.groups.owner.write_through import with_dirsync
 from clussvc.groups.promotion import primary_address, replica_context
 from clussvc.groups.providers import providers_of, with_short_ttl
+from clussvc.groups.start_causes import StartCauses
 from clussvc.groups.switchover import awaits_demotion
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
@@ -53,7 +54,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.resources.traits import Capability
-from clussvc.model.states import ResourceState
+from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
 from clussvc.replication.rules.exclusions import exclusions, has_modes
@@ -137,6 +138,7 @@ class OwnedGroups:
         """Groups whose current resource states may not be in the replicated log yet."""
         self._last_definitions: dict[GroupId, tuple[Group, list[Resource]]] = {}
         self._deletions = NO_DELETIONS
+        self._start_causes = StartCauses()
         self._orphans: list[TerminateResource] = []
         self._orphan_monitors: dict[ResourceId, str] = {}
         self._respecified: list[ResourceId] = []
@@ -163,6 +165,7 @@ class OwnedGroups:
             return
         before, self._config, owned = self._config, config, self._owned
         touched = update_groups(self._by_group, before, config)
+        self._start_causes.follow(before or config, config, touched)
         self._dirty |= self._outlasting
         self._outlasting.clear()
         for deleted in [each for each in self._streaks if each not in config.resources]:
@@ -183,9 +186,7 @@ class OwnedGroups:
             owned[group_id] = group
             sequencer = self._sequencers.get(group.id)
             if sequencer is None or sequencer.epoch != group.epoch:
-                self._sequencers[group.id] = Sequencer(
-                    group=group.id, epoch=group.epoch, streaks=self._streaks, capabilities=self._capabilities
-                )
+                self._sequencers[group.id] = self._new_sequencer(group)
                 regrouped = True
             regrouped = self._note_changes(group) or regrouped
         if regrouped:
@@ -212,6 +213,15 @@ class OwnedGroups:
         if able - self._eligible_nodes:
             self._request_failovers_again()
         self._eligible_nodes = able
+
+    def _new_sequencer(self, group: Group) -> Sequencer:
+        return Sequencer(
+            group=group.id,
+            epoch=group.epoch,
+            streaks=self._streaks,
+            capabilities=self._capabilities,
+            start_causes=self._start_causes.pending,
+        )
 
     def _note_deletions(self, config: Config) -> None:
         if (deletions := deletions_in(config)) != self._deletions:
@@ -275,7 +285,9 @@ class OwnedGroups:
         self._next_ms.pop(group, None)
         for resource, local in sequencer.locals.items():
             if not local.stopped:
-                self._orphans.append(TerminateResource(resource=resource, epoch=local.epoch))
+                is_deleted = self._config is not None and resource not in self._config.resources
+                reason = StateChangeReason.ADMINISTRATOR if is_deleted else StateChangeReason.RUNDOWN
+                self._orphans.append(TerminateResource(resource=resource, epoch=local.epoch, reason=reason))
                 self._orphan_monitors[resource] = local.monitor
 
     def _note_changes(self, group: Group) -> bool:
@@ -577,9 +589,10 @@ class OwnedGroups:
     def _step_group(self, config: Config, group: Group, now_ms: int, ready: MonitorReady) -> Step:
         if outlasts := bool(stopping_dependents(config, group)) or awaits_demotion(config, group):
             self._outlasting.add(group.id)
-        return self._sequencers[group.id].step(
+        sequencer = self._sequencers[group.id]
+        return sequencer.step(
             group,
-            self._by_group.get(group.id, []),
+            sequencer.paths.bind(config, self._by_group.get(group.id, []), sequencer.locals),
             now_ms,
             ready=ready,
             keep_online=outlasts,

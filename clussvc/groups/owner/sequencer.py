@@ -33,6 +33,7 @@ from clussvc.nlb.balancers import drains_connections
 from clussvc.resource_manager import check_policy
 from clussvc.resource_manager.alternatives import dispensable, not_allowed_on
 from clussvc.resource_manager.dependency import blocked_by, is_blocked_by
+from clussvc.resource_manager.paths.bindings import PathBindings
 from clussvc.resource_manager.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
 from clussvc.resource_manager.state_machine import LocalResource
 
@@ -88,8 +89,13 @@ class Sequencer:
         epoch: int,
         streaks: Mapping[ResourceId, RestartBackoff] | None = None,
         capabilities: Capabilities = lambda _: (),
+        start_causes: Mapping[ResourceId, StateChangeReason] | None = None,
     ) -> None:
-        """Create the sequencer. ``streaks`` holds the consecutive failures that this node saw in earlier epochs."""
+        """Create the sequencer. ``streaks`` holds the consecutive failures that this node saw in earlier epochs, and
+        ``start_causes`` the known reasons of the starts that are due.
+        """
+        self._start_causes = start_causes if start_causes is not None else {}
+        self.paths = PathBindings()
         self.group = group
         self.epoch = epoch
         self._capabilities = capabilities
@@ -259,6 +265,7 @@ class Sequencer:
         """
         changed = self._changed(resources)
         arrives, self._arrived = not self._arrived, True
+        default_reason = start_reason(group) if arrives else StateChangeReason.ADMINISTRATOR
         for resource in resources:
             local = self.locals.get(resource.id)
             if local is None:
@@ -267,13 +274,14 @@ class Sequencer:
                     online_ticket=resource.online_ticket,
                     fail_ticket=resource.fail_ticket,
                     streak=self._streaks.get(resource.id) or RestartBackoff(),
-                    start_reason=start_reason(group) if arrives else StateChangeReason.ADMINISTRATOR,
+                    start_reason=self._start_causes.get(resource.id, default_reason),
                     unproven=not arrives,
                 )
                 local.inherit_crash_loop(resource)
             if local.online_ticket != resource.online_ticket:
                 local.online_ticket = resource.online_ticket
-                local.start_reason = StateChangeReason.ADMINISTRATOR
+                # Repeating the request during a failover must not hide the crash from a resource that has yet to start.
+                local.start_reason = self._start_causes.get(resource.id, StateChangeReason.ADMINISTRATOR)
                 local.lacks_subnet = local.lacks_subnet and not local.stopped
                 local.reset_failures()
                 if IGNORED_FAILURE in resource.warnings:
@@ -416,7 +424,7 @@ class Sequencer:
                 step.commands.append(BringOnline(resource=resource.id, epoch=self.epoch, reason=local.start_reason))
         elif local.state is ResourceState.FAILED or not support.online:
             # The resource or one of its providers failed. It must be stopped before it can restart.
-            if local.state is not ResourceState.FAILED:
+            if local.can_stop_cleanly:
                 local.start_reason = StateChangeReason.DEPENDENCY
             self._terminate(resource, local, step, dependents, local.start_reason)
 
@@ -429,7 +437,9 @@ class Sequencer:
         reason: StateChangeReason,
     ) -> None:
         local.start_at_ms = None
-        local.start_reason = reason
+        # A resource that only waits keeps the reason for which it was due to start.
+        if local.can_stop_cleanly or resource.restarting or not resource.persistent_state:
+            local.start_reason = reason
         if local.state is ResourceState.ONLINE or (local.state is ResourceState.ONLINE_PENDING and reason.is_planned):
             below = {one: self.locals[one] for one in resource.depends_on}
             failed = [one for one, each in below.items() if each.state is ResourceState.FAILED]
@@ -462,7 +472,7 @@ class Sequencer:
 
     def _add_deleted_dependents(self, dependents: dict[ResourceId, list[ResourceId]], deletions: Deletions) -> None:
         for deleted in deletions.tombstones.keys() & self.locals.keys():
-            for provider in deletions.tombstones[deleted].depends_on:
+            for provider in self._last_definitions.get(deleted, deletions.tombstones[deleted]).depends_on:
                 dependents.setdefault(provider, []).append(deleted)
 
     def stop_deleted(
@@ -478,7 +488,11 @@ class Sequencer:
         Without a tombstone nothing keeps a successor from starting, so such a resource is terminated at once.
         """
         known = {resource.id for resource in resources}
-        for deleted in [resource for resource in self.locals if resource not in known]:
+        gone = [resource for resource in self.locals if resource not in known]
+        # A tombstone lacks the implied dependencies.
+        running = (self._last_definitions.get(key) for key in gone if not self.locals[key].stopped)
+        needed = deletions.needed.union(*(resource.depends_on for resource in running if resource is not None))
+        for deleted in gone:
             local = self.locals[deleted]
             _await_termination(local, now_ms, step)
             if local.stopped:
@@ -486,7 +500,7 @@ class Sequencer:
             elif len(step.commands) >= COMMANDS_PER_STEP_MAX:
                 step.wake_at(now_ms)
             elif deleted in deletions.tombstones and (
-                deleted in deletions.needed or local.state is ResourceState.OFFLINE_PENDING
+                deleted in needed or local.state is ResourceState.OFFLINE_PENDING
             ):
                 continue
             elif deleted in deletions.tombstones and local.can_stop_cleanly and ready(deleted):

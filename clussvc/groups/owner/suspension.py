@@ -15,6 +15,9 @@ from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.known_types import is_disk, type_of
+from clussvc.resource_manager.paths.implied import (
+    with_implied,
+)
 from clussvc.resource_manager.state_machine import LocalResource
 
 SUSPENSION_LEVEL = 2
@@ -114,7 +117,9 @@ def begin_suspension(
     """Return the suspension of an owned group, or None if none of its resources is running."""
     running = {resource: local for resource, local in locals_.items() if not local.stopped}
     held = {
-        resource: HeldResource(definition=config.resources[resource], monitor=local.monitor, epoch=local.epoch)
+        resource: HeldResource(
+            definition=with_implied(config, config.resources[resource]), monitor=local.monitor, epoch=local.epoch
+        )
         for resource, local in running.items()
         if resource in config.resources
     }

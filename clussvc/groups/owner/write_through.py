@@ -8,6 +8,9 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resource_manager.dependency import dependents_closure, graph_of
 from clussvc.resource_manager.known_types import find_type
+from clussvc.resource_manager.paths.implied import (
+    members_with_implied,
+)
 
 MOUNT_OPTIONS: Final = "MountOptions"
 WRITE_THROUGH: Final = "WriteThrough"
@@ -19,7 +22,7 @@ def with_dirsync(config: Config, resource: Resource, values: dict[str, PropertyV
     options = values.get(MOUNT_OPTIONS)
     if not isinstance(options, str) or "dirsync" in options.split(",") or not _is_storage(config, resource):
         return values
-    dependents = dependents_closure(graph_of(config.resources_of(resource.group)), (resource.id,))
+    dependents = dependents_closure(graph_of(members_with_implied(config, resource.group)), (resource.id,))
     if not any(_writes_through(config, config.resources[dependent]) for dependent in dependents):
         return values
     return {**values, MOUNT_OPTIONS: f"{options},dirsync".lstrip(",")}

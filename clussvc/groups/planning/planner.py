@@ -57,6 +57,9 @@ from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, St
 from clussvc.model.view import NodeUptime
 from clussvc.resource_manager.dependency import graph_of, providers_closure
 from clussvc.resource_manager.known_types import find_type
+from clussvc.resource_manager.paths.implied import (
+    members_with_implied,
+)
 
 _RETURNING = (MoveCause.NODE_STOPPING, MoveCause.FAILBACK, *CONSTRAINT_CAUSES)
 """The causes after which a group returns to its last owner if it can."""
@@ -413,7 +416,7 @@ def _is_idle(draft: Draft, group: Group, failed: Resource) -> bool:
     service.
     """
     resources = draft.resources[group.id]
-    below = providers_closure(graph_of(resources), (failed.id,))
+    below = providers_closure(graph_of(members_with_implied(draft.config, group.id)), (failed.id,))
     return all(each.id in below for each in resources if each.state is ResourceState.ONLINE)
 
 

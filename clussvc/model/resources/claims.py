@@ -106,12 +106,13 @@ def _resolve(config: Config, declared: Declared, resource: Resource) -> Iterator
                 yield Claim(kind, value, address, by_default)
         elif kind is ClaimKind.DIRECTORY and not value.startswith("/"):
             for point in _provided(config, declared, resource, ClaimKind.MOUNT_POINT)[:1]:
-                yield Claim(kind, _normal_path(f"{point}/{value}"), "", by_default)
+                yield Claim(kind, normal_path(f"{point}/{value}"), "", by_default)
         else:
-            yield Claim(kind, _normal_path(value) if value.startswith("/") else value)
+            yield Claim(kind, normal_path(value) if value.startswith("/") else value)
 
 
-def _normal_path(path: str) -> str:
+def normal_path(path: str) -> str:
+    """Return an absolute path without ``.``, ``..`` and redundant slashes."""
     parts: list[str] = []
     for part in path.split("/"):
         if part == "..":

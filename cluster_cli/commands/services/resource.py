@@ -118,6 +118,7 @@ def show(session: Session, resource: str) -> Screen:
         ("Group", row["group"]),
         ("Type", display_name(row["type"])),
         ("Depends on", row.get("alternatives") or providers),
+        ("Implied by paths", list(row.get("implied_dependencies", ())) or ""),
         ("Possible owners", possible_owners),
         ("Restart pending for", row.get("restart_pending") or ""),
     ]
@@ -399,6 +400,8 @@ def _alternatives(session: Session, name: str) -> str:
 def dependencies(session: Session, name: str) -> Screen:
     """Show the direct dependencies."""
     providers = session.call(api.resource.dependencies(name))
+    for disk, because in session.call(api.resource.status(name))[0].get("implied_dependencies", {}).items():
+        session.note(f"'{name}' also depends on '{disk}', because {because}.")
     if session.linux:
         return Screen(text=f"Depends on: {tables.text([row['name'] for row in providers]) or 'none'}", data=providers)
     screen = tables.screen(session, "resource", providers, f"Listing dependencies for resource '{name}':")
@@ -410,6 +413,11 @@ def dependencies(session: Session, name: str) -> Screen:
 @_NAME
 def dependents(session: Session, resource: str) -> Screen:
     """List the resources that depend directly on a resource."""
+    name = session.call(api.resource.status(resource))[0]["name"]
+    for row in session.call(api.resource.status()):
+        because = row.get("implied_dependencies", {}).get(name)
+        if because:
+            session.note(f"'{row['name']}' also depends on '{name}', because {because}.")
     title = f"Listing dependents of resource '{resource}':"
     return tables.screen(session, "resource", session.call(api.resource.dependents(resource)), title)
 

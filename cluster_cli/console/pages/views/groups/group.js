@@ -43,7 +43,10 @@ function resourcesCard(group) {
     return [
       [resourceLink(each.name), h("div.muted", each.type_name)],
       stateBadges(resource),
-      joined(each.depends_on.map((name) => h("bdi", name))),
+      joined([
+        ...each.depends_on.map((name) => h("bdi", name)),
+        ...Object.keys(each.implied_dependencies ?? {}).map((name) => h("span", h("bdi", name), " (by path)")),
+      ]),
       actionBar(each.name, resourceActions(resource, group.name), ["Edit", each.restart_pending && "Restart"]),
     ];
   };
@@ -67,7 +70,7 @@ function instancesCard({ name, instances }, title) {
 }
 
 function drawingCard({ drawing, resources }) {
-  if (!resources.some((each) => each.depends_on.length)) return null;
+  if (!resources.some((each) => each.depends_on.length || each.implied_dependencies)) return null;
   return card("Dependencies", new DOMParser().parseFromString(drawing, "image/svg+xml").documentElement);
 }
 

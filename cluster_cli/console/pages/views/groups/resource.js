@@ -29,15 +29,17 @@ function header(resource, group, nowMs) {
   ];
 }
 
-async function configuration({ name, type, depends_on: providers, alternatives }, group) {
+async function configuration({ name, type, depends_on: providers, implied_dependencies: implied, alternatives }, group) {
   const [settings, policies, owners] = await Promise.all([
     loadPrivate(name, type),
     loadCommon("resource", name),
     query("Resource", "owners", name),
   ]);
-  const dependents = group.resources.filter((each) => each.depends_on.includes(name)).map((each) => each.name);
+  const needsIt = (other) => other.depends_on.includes(name) || Object.hasOwn(other.implied_dependencies ?? {}, name);
+  const dependents = group.resources.filter(needsIt).map((each) => each.name);
   const dependencies = facts([
     ["Depends on", links(providers, resourceLink)],
+    implied && ["Implied by paths", links(Object.keys(implied), resourceLink)],
     alternatives && ["Alternatives", h("code", alternatives)],
     ["Needed by", links(dependents, resourceLink)],
   ]);

@@ -1,0 +1,1 @@
+"""What the dependencies that paths imply mean for requests."""

@@ -1,0 +1,1 @@
+"""Dependencies that follow from mount points and other paths."""
