@@ -7,7 +7,7 @@ joined in between falls back on the stored cause.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 from clussvc.groups.change_reasons import move_reason, start_reason
 from clussvc.model.config import Config, Group, Resource
@@ -22,7 +22,9 @@ _STOPPED = (ResourceState.OFFLINE, ResourceState.OFFLINE_PENDING)
 class StartCauses:
     """The reasons of the starts that have not begun yet."""
 
-    def __init__(self) -> None:
+    def __init__(self, by_group: Mapping[GroupId, Sequence[Resource]]) -> None:
+        """``by_group`` has the resources of each group. The caller keeps it up to date."""
+        self._by_group = by_group
         self.pending: dict[ResourceId, StateChangeReason] = {}
         self._following: dict[GroupId, StateChangeReason] = {}
         """Why groups are stopping for their providers."""
@@ -30,29 +32,24 @@ class StartCauses:
     def follow(self, before: Config, now: Config, touched: Iterable[GroupId]) -> None:
         """Process a new configuration. ``touched`` are the groups that have changed, or whose resources have."""
         for key in changed_keys(before.resources, now.resources):
-            self._follow_resource(before.resources.get(key), now.resources.get(key))
+            if (
+                key not in now.resources
+                or not now.resources[key].persistent_state
+                or now.resources[key].state not in _STOPPED
+            ):
+                self.pending.pop(key, None)
+            elif key not in before.resources or not before.resources[key].persistent_state:
+                self.pending[key] = StateChangeReason.ADMINISTRATOR
         for group in touched:
             if group in before.groups and group in now.groups:
                 self._follow_group(now, before.groups[group], now.groups[group])
             else:
                 self._following.pop(group, None)
 
-    def _follow_resource(self, old: Resource | None, new: Resource | None) -> None:
-        if new is None:
-            assert old is not None
-            self.pending.pop(old.id, None)
-        elif not new.persistent_state:
-            self.pending.pop(new.id, None)
-        elif old is None or not old.persistent_state:
-            if new.state in _STOPPED:
-                self.pending[new.id] = StateChangeReason.ADMINISTRATOR
-        elif new.state not in _STOPPED:
-            self.pending.pop(new.id, None)
-
     def _follow_group(self, config: Config, old: Group, new: Group) -> None:
         if not old.released and (new.released or new.epoch != old.epoch):
             reason = self._release_reason(new)
-            for resource in config.resources_of(new.id):
+            for resource in self._by_group[new.id]:
                 # A failure takes precedence, because it may have interrupted a start that was not reported yet.
                 if resource.persistent_state and (resource.id not in self.pending or new.released_cause in _FAILURES):
                     self.pending[resource.id] = reason

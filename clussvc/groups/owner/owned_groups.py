@@ -138,7 +138,7 @@ class OwnedGroups:
         """Groups whose current resource states may not be in the replicated log yet."""
         self._last_definitions: dict[GroupId, tuple[Group, list[Resource]]] = {}
         self._deletions = NO_DELETIONS
-        self._start_causes = StartCauses()
+        self._start_causes = StartCauses(self._by_group)
         self._orphans: list[TerminateResource] = []
         self._orphan_monitors: dict[ResourceId, str] = {}
         self._respecified: list[ResourceId] = []
