@@ -65,6 +65,7 @@ def prepare(directory: Path, name: str, hosts: Mapping[str, str]) -> None:
     programs = files / "usr/local/bin"
     for program in ("clussvc", "cluster", "nlb"):
         (programs / program).symlink_to(Path(sys.executable).with_name(program))
+    (programs / "wlbs").symlink_to("nlb")
     (programs / "systemctl").write_text(_SYSTEMCTL.format(lab=lab_command(directory.parent), node=name))
     (programs / "systemctl").chmod(0o755)
 

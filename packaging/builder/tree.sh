@@ -77,7 +77,7 @@ add_product() {
     fetch_dependencies "$python_version"
     run_pip install "${wheel_options[@]}" --no-compile --target "$site" "$work"/wheel-x86_64/*.whl
     mkdir -p "$tree/usr/bin"
-    for program in clussvc cluster nlb; do
+    for program in clussvc cluster nlb wlbs; do
         sed "1s|.*|#!$installed/bin/python|" "$site/bin/$program" >"$own/bin/$program"
         sed "s/@PROGRAM@/$program/g" packaging/builder/launcher >"$tree/usr/bin/$program"
     done
@@ -102,6 +102,7 @@ add_documentation() {
             lowdown -s -tman --out-no-smarty --nroff-nolinks -M "title=${name%.*}" -M "section=${name#*.}" \
                 -M "date=$(date -ud "@$SOURCE_DATE_EPOCH" +%F)" | gzip -9n >"$share/man/man${name#*.}/$name.gz"
     done
+    ln -s nlb.1.gz "$share/man/man1/wlbs.1.gz"
     python packaging/builder/copyright.py "$work/python" "$site" "$share/doc/clussvc"
 }
 

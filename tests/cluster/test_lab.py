@@ -79,6 +79,7 @@ def assert_client_is_a_machine(lab):
 
 
 def test_the_client_is_a_machine_like_the_others(lab):
+    assert "drainstop" in lab("on client wlbs help")
     assert_client_is_a_machine(lab)
 
     lab("on client touch /home/kept /run/lost")

@@ -54,7 +54,7 @@ def processes(machine):
 
 
 def test_deb_uses_system_libraries_and_certificates(machine):
-    machine.sh("dpkg -i /srv/dist/*.deb; nlb help; ! systemctl is-active clussvc")
+    machine.sh("dpkg -i /srv/dist/*.deb; nlb help; wlbs help; ! systemctl is-active clussvc")
 
     loaded = machine.sh(f"{PYTHON} -c '{LIBRARIES}'")
     for library in ("libclussvc-ssl.so.3", "linux-gnu/libssl.so.3", "linux-gnu/libpq.so", "linux-gnu/libpam.so"):
