@@ -54,12 +54,14 @@ class StartCauses:
                 if resource.persistent_state and (resource.id not in self.pending or new.released_cause in _FAILURES):
                     self.pending[resource.id] = reason
         if new.released or new.move is None or new.move.cause is not MoveCause.DEPENDENCY:
-            self._following.pop(new.id, None)
+            if new.id in self._following:
+                del self._following[new.id]
         elif new.id not in self._following or self._following[new.id].is_planned:
             self._following[new.id] = move_reason(config, new) or StateChangeReason.DEPENDENCY
 
     def _release_reason(self, group: Group) -> StateChangeReason:
-        stopped_for = self._following.get(group.id)
-        if group.released_cause is MoveCause.DEPENDENCY and stopped_for is not None and stopped_for.is_planned:
-            return stopped_for
+        if group.released_cause is MoveCause.DEPENDENCY:
+            stopped_for = self._following.get(group.id, StateChangeReason.DEPENDENCY)
+            if stopped_for.is_planned:
+                return stopped_for
         return start_reason(group)

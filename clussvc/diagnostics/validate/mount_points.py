@@ -35,7 +35,7 @@ def _order_findings(config: Config, resource: Resource) -> Iterator[Problem]:
     for implied in order.by_resource.get(resource.id, ()):
         disk = config.resources[implied.disk]
         if resource.persistent_state and not disk.persistent_state and (disk.enabled or implied.is_required):
-            risk = "cannot start again without" if implied.is_required else "could write below the mount point of"
+            risk = "needs" if implied.is_required else "could write below the mount point of"
             summary = f"{resource.name} {risk} {disk.name}, which is set to offline"
             verb = "start" if disk.enabled else "enable"
             remedy = f"To {verb} the disk: {command('resource', verb, disk.name)}"
