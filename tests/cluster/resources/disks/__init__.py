@@ -1,0 +1,1 @@
+"""Several disks in one group."""
