@@ -239,6 +239,9 @@ class ClusterAccess(Protocol):
     def measure_timing(self) -> TimingMeasured:
         """Return the worst delays of heartbeats and of the core since the last call."""
 
+    def force_quorum(self) -> None:
+        """Restart a service that runs with fixquorum, with quorum forced on this node alone. Raises ClusterError."""
+
     def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
         """Prepare a quorum change in a running cluster, and return the new quorum.
 

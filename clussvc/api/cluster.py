@@ -136,6 +136,11 @@ def change_many(changes: list[Change]) -> None:
     """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
 
 
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def force_quorum(node_name: str) -> str:
+    """Restart the local node, which runs with fixquorum, as the only voter. All other nodes must be stopped."""
+
+
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")
 def make_join_token(node_name: str, valid_s: int) -> str:
     """Create a one-time join token for a new node. Only its hash is stored."""

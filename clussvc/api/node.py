@@ -144,6 +144,11 @@ def evict(name: str) -> None:
     """Evict a node that is down. The coordinator removes its vote first."""
 
 
+@OBJECT.change(Role.ADMINISTRATOR)
+def replace(name: str) -> None:
+    """Evict a node that is down, but keep its settings for the next machine that joins under its name."""
+
+
 @OBJECT.operation(Role.ADMINISTRATOR, "service_restart")
 def restart_service(name: str) -> OperationRow:
     """Restart the node's service in place, while its resources keep running. Leases are longer while that lasts."""

@@ -41,4 +41,4 @@ def split_tie(tie: str) -> tuple[str, bool]:
 
 def advises_forced_quorum(disk_problem: str) -> bool:
     """Return whether the problem of a quorum disk names that remedy already."""
-    return "forcequorum" in disk_problem
+    return "--force-quorum" in disk_problem

@@ -26,6 +26,7 @@ NODES: Final = {
     "node-avoided": "Groups prefer other nodes to one that keeps pausing or losing its lease. Health is not affected.",
     "quorum-unstable": "All members keep losing their leases together, and last did so within 15 minutes.",
     "node-paused": "A node accepts no groups.",
+    "service-outside-unit": "The service of the answering node was not started by its systemd unit.",
     "node-cloned": "A second machine claims to be a node.",
     "disk-full disk-stuck disk-slow": "A node's data directory is full or read-only, hangs, or is slow.",
     "link-failed": "Heartbeats or connections between two running nodes are lost.",

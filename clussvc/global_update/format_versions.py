@@ -62,6 +62,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("SetWitness", "credential"): 14,
     ("NodeDown", "fence"): 15,
     ("ReportLacking", "faults"): 15,
+    ("EvictNode", "replace"): 16,
     ("NodeDown", "waits_ms"): 16,
     ("NodeFenced", "duration_ms"): 16,
     ("ReportStates", "starts"): 16,
@@ -176,7 +177,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("self_fence_methods", "self_fence_lost", "self_fence_detail"),
         *("fence_pending", "unfence_failure", "second_copies", "fence_ms"),
-        *("withheld", "paused_by_patch", "type_faults"),
+        *("withheld", "paused_by_patch", "type_faults", "replacing", "vacant"),
     ),
     "Group": (
         *later_fields("group"),

@@ -326,7 +326,7 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
             waits_for = "the nodes that are up to agree on the voters"
             return Progress(stage=Stage.PENDING, why=reason, waits_for=waits_for)
         case _:
-            return Progress(stage=Stage.FAILED, why=reason)
+            return Progress(stage=Stage.DONE if node.vacant else Stage.FAILED, why=reason)
 
 
 def _of_drain(config: Config, node: Node, reason: str) -> Progress:
@@ -361,6 +361,9 @@ def of_quorum(config: Config, view: LiveView) -> Progress:
     if not view.holds_quorum:
         reason = f"The quorum is a {name}, and {config.node_name(view.node)} does not hold it."
         return Progress(stage=Stage.PENDING, why=reason, waits_for=view.note or "a lease")
+    if view.coordinator is None:
+        reason = f"The quorum is a {name}, but there is no coordinator yet."
+        return Progress(stage=Stage.PENDING, why=reason, waits_for="a coordinator")
     return Progress(stage=Stage.DONE, why=f"The quorum is a {name}.")
 
 

@@ -222,6 +222,10 @@ class Node:
     """The methods that it has had since self-fencing was last enabled, and lacks now."""
     self_fence_detail: str = ""
     """Why it lacks a method."""
+    replacing: bool = False
+    """Its eviction leaves a vacant node with its name and settings. From functional level 4 on."""
+    vacant: bool = False
+    """It stands for a replaced node, and no machine has joined as it yet. From functional level 4 on."""
     weight: int = 1
     """0 if the node must not vote (NodeWeight). ``voter`` follows when the voters can be changed safely."""
     secret_properties: tuple[str, ...] = ()

@@ -565,7 +565,8 @@ def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
         Win32.NODE_DOWN,
         "Node {node} has no quorum ({detail}). Use a node of the majority or start the missing nodes; if the service"
         " has just started, try again in a moment. If the other nodes or the quorum disk are permanently lost, stop"
-        " the service on all nodes and start this one with 'clussvc run --forcequorum {node}'. Nothing was changed.",
+        " the service on all other nodes and run 'cluster node start {node} --force-quorum {node} --force'."
+        " Nothing was changed.",
         node=node,
         detail=detail,
     )

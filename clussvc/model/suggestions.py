@@ -37,6 +37,7 @@ COMMANDS: Final = {
     "node confirm-down": ("{0} --force", "node {0} /confirmdown"),
     "node evict": ("{0}", "node {0} /evict"),
     "node force-cleanup": ("{0}", "node {0} /forcecleanup"),
+    "node replace": ("{0}", "node {0} /replace"),
     "node resume": ("{0}", "node {0} /resume"),
     "node set": ("{0} {1}", "node {0} /prop {1}"),
     "node start": ("{0}", "node {0} /start"),

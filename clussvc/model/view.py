@@ -164,6 +164,10 @@ class LiveView:
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     type_problems: tuple[Problem, ...] = ()
     """What the resource types find wrong with the configuration. The service adds them to the view of the core."""
+    read_only_switch: str = ""
+    """The start flag that keeps the node out of the cluster, if any. The service adds it, like ``outside_unit``."""
+    outside_unit: bool = False
+    """The machine has a systemd unit for the service, which was started in another way."""
     note: str = ""
     """A sentence on why the node is not a member; empty if it is."""
 

@@ -46,8 +46,8 @@ class QuorumAccess:
         if advises_forced_quorum(problem):
             return problem
         return (
-            f"{problem}. If no node can use it, stop the service on all nodes and start this one with 'clussvc run "
-            f"--forcequorum {name}'"
+            f"{problem}. If no node can use it, stop the service on all other nodes, run 'cluster node start {name} "
+            "--fix-quorum', and choose another quorum"
         )
 
     def to_report(

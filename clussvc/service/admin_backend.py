@@ -32,6 +32,7 @@ from clussvc.monitor.client.supervisor import MonitorSupervisor
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
+from clussvc.quorum.repair_advice import read_only_refusal
 from clussvc.resource_manager.hooks.calls import Answer, HookCall
 from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR
 from clussvc.resources.sdk.figures import local_metrics
@@ -68,6 +69,7 @@ class Components:
     connections: ConnectionResetter
     console: ConsoleManager
     fencing: FencingManager
+    force_quorum: Callable[[], None]
     heartbeats: HeartbeatNetwork
     inspector: TypeInspector
     type_problems: ProblemCache
@@ -91,14 +93,18 @@ class AdminBackend:
 
     _parts: Components
 
-    def __init__(self, runtime: Runtime, node_config: NodeConfig, clock: SystemClock) -> None:
+    def __init__(
+        self, runtime: Runtime, node_config: NodeConfig, clock: SystemClock, read_only_switch: str = ""
+    ) -> None:
+        self._read_only_switch = read_only_switch
+        self.outside_unit = False
         self._runtime = runtime
         self._node_config = node_config
         self._clock = clock
         self._figures = FigureCollector(NodeId(node_config.node_id), node_config.run, self.inquire)
         self.node_id = runtime.node_id
         self.config = runtime.config
-        self.execute = runtime.execute
+        self.execute = self._refuse_change if read_only_switch else runtime.execute
         self.wait_for_index = runtime.wait_for_index
         self.history = runtime.history
         self.redactor = runtime.redactor
@@ -110,8 +116,16 @@ class AdminBackend:
 
     # --- Configuration and history ------------------------------------------------------------------------------------
 
+    def _refuse_change(self, *_: Any, **__: Any) -> Report | None:
+        return read_only_refusal(self._node_config.node, self._read_only_switch)
+
     def view(self) -> LiveView:
         view = self._runtime.view()
+        if self._read_only_switch:
+            note = f"it was started with {self._read_only_switch}"
+            view = replace(view, read_only_switch=self._read_only_switch, note=note, links=())
+        if self.outside_unit:
+            view = replace(view, outside_unit=True)
         try:
             problems = self._parts.type_problems.problems(self.config())
         except ClusterError:
@@ -181,6 +195,9 @@ class AdminBackend:
         return self._parts.balancers.ask(resource, question)
 
     # --- Quorum and fencing -------------------------------------------------------------------------------------------
+
+    def force_quorum(self) -> None:
+        self._parts.force_quorum()
 
     def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
         config, index = self.config(), self._runtime.applied_index

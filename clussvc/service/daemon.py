@@ -10,7 +10,7 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -135,11 +135,13 @@ from clussvc.service.workers.operations import OperationWorker
 from clussvc.service.workers.sampler import node_sampler
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
 from clussvc.service.workers.witness import WitnessManager
-from clussvc.setup.bootstrap import Bootstrap, next_boot, raise_boot, read_initial_snapshot
-from clussvc.setup.clone_check import mark_clone
+from clussvc.setup.bootstrap import Bootstrap, next_boot, raise_boot, read_bootstrap, read_initial_snapshot
+from clussvc.setup.clone_check import mark_clone, refuse_clone
+from clussvc.setup.forced_start import read_stored
 from clussvc.setup.join_handler import JoinHandler
+from clussvc.setup.launcher import is_outside_unit
 from clussvc.setup.node_config import NodeConfig, read_node_config
-from clussvc.setup.rollback_detection import RollbackDetector
+from clussvc.setup.rollback_detection import RollbackDetector, refuse_outdated
 
 MONITOR_STOP_MS = 5_000
 REVERT_DETECTION_LEASES = 6
@@ -199,7 +201,7 @@ class ClusterService(Runtime):
             log_record=self._log_entry,
             take_heartbeats=self._receive_heartbeats,
         )
-        self._backend = AdminBackend(self, file, self._clock)
+        self._backend = AdminBackend(self, file, self._clock, self._flags.observer_flag)
         self._keys = KeyManager(file, self._use_keys)
         self._issuer = Issuer(self._backend, read_authority(file.keys, file.cluster_id), self._clock)
         self._monitors = MonitorSupervisor(self._make_monitor, self._handle_monitor_report, stop_ms=MONITOR_STOP_MS)
@@ -226,6 +228,9 @@ class ClusterService(Runtime):
         self._shortcomings: tuple[str, ...] = ()
         self.config_path: Path | None = None
         """Path of the node configuration file, for detecting changes since the start; None disables that."""
+        self.forces_quorum = False
+        """Whether the service has stopped in order to force quorum on this node alone."""
+        self.was_signalled = False
         self.evicted_because = ""
         """A description of the eviction and of who reported it, set once this node learns of it. The node's stored
         state is useless from then on.
@@ -564,6 +569,7 @@ class ClusterService(Runtime):
                 connections=self._connections,
                 console=self._console,
                 fencing=self._fencing,
+                force_quorum=self._stop_to_force_quorum,
                 heartbeats=self._heartbeats,
                 inspector=self._inspector,
                 type_problems=self._type_problems,
@@ -582,10 +588,24 @@ class ClusterService(Runtime):
 
     # --- Start-up and shutdown ----------------------------------------------------------------------------------------
 
-    def serve(self) -> str:
-        """Run until the service stops, and return the reason. Raises ClusterError if it cannot start."""
+    def _handle_stop_signal(self, *_: object) -> None:
+        self.was_signalled = True
+        self.stop_service()
+
+    def _stop_to_force_quorum(self) -> None:
+        refuse_outdated(self._node_config)
+        refuse_clone(self._node_config)
+        read_stored(self._node_config, read_bootstrap(self._node_config))
+        self.forces_quorum = True
+        self.stop_service()
+
+    def serve(self, on_started: Callable[[str], None] = lambda _: None) -> str:
+        """Run until the service stops, and return the reason. Raises ClusterError if it cannot start.
+
+        ``on_started`` gets a sentence on what keeps the node out of the cluster, or an empty string.
+        """
         for number in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(number, lambda *_: self.stop_service())
+            signal.signal(number, self._handle_stop_signal)
         # Start-up is CPU-heavy and has no lease to lose, so real-time priority is postponed until the node needs a
         # lease.
         self._shortcomings = raise_priority(max(self._timing.lease_ms, REALTIME_BELOW_MS))
@@ -596,6 +616,9 @@ class ClusterService(Runtime):
             self._start_network()
             if self._lost_log:
                 log.warning("service.shortcoming", because=self._logs.problem)
+        if self.config_path is not None and is_outside_unit(self.config_path):
+            self._backend.outside_unit = True
+            self._shortcomings += ("the service runs outside its systemd unit, so nothing restarts it after a failure",)
         self._shortcomings += self._self_fencing.open(self._core.config, self._timing)
         for shortcoming in self._shortcomings:
             log.warning("service.shortcoming", because=shortcoming)
@@ -616,6 +639,8 @@ class ClusterService(Runtime):
         if config is not None and NodeId(self._node_config.node_id) in config.evicted:
             self._handle_eviction("the log")
         log.info("service.started", pid=os.getpid(), machine_up_ms=machine_up_ms(), local_time=time.strftime("%FT%T%z"))
+        stays_out = self._lost_log or self._flags.observer_flag
+        on_started(f"Note that {self._logs.problem}." if stays_out else "")
         try:
             self.run()
         finally:

@@ -135,6 +135,12 @@ def _program() -> list[str]:
     return [each.replace(sys.prefix, str(installed_prefix()), 1) for each in argv]
 
 
+def run_again(arguments: list[str]) -> NoReturn:
+    """Replace a stopped service with a new one. It keeps its process id, and therefore its unit."""
+    argv = [*_program(), *arguments]
+    os.execv(argv[0], argv)  # noqa: S606 -- this program itself
+
+
 def hand_over(handover: Handover) -> NoReturn:
     """Replace this process with the installed program. For the replicated log this is the same as a crash. Raises
     OSError or ClusterError.

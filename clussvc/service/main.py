@@ -9,11 +9,12 @@ import errno
 import gc
 import os
 import platform
+import signal
 import sys
 import threading
 import time
 import traceback
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -37,7 +38,9 @@ from clussvc.setup.node_config import (
 from clussvc.setup.setup_log import log_setup
 
 if TYPE_CHECKING:
+    from clussvc.service.daemon import ClusterService
     from clussvc.setup.bootstrap import Bootstrap
+    from clussvc.setup.start_request import Requester
 
 LEVELS = {"0": "critical", "1": "error", "2": "warning", "3": "debug"}
 """The log levels of MSCS: nothing, errors, also warnings, everything."""
@@ -129,6 +132,10 @@ def _parser() -> argparse.ArgumentParser:
     _add_machine_arguments(recover)
     commands.add_parser("survey", help="internal: started by 'cluster validate'").set_defaults(run=_survey)
     commands.add_parser("handover", help="internal: started by 'cluster node restart NODE'").set_defaults(run=_handover)
+    launch = commands.add_parser("launch", help="internal: started by 'cluster node start NODE'")
+    launch.add_argument("--switch", action="append", default=[], help=argparse.SUPPRESS)
+    launch.add_argument("--config", type=Path, default=DEFAULT_FILE, help=argparse.SUPPRESS)
+    launch.set_defaults(run=_launch)
     release = commands.add_parser("release", help="terminate the resources that a killed service has left running")
     _add_config_argument(release)
     release.set_defaults(run=_release)
@@ -161,8 +168,8 @@ def _add_run_arguments(run: argparse.ArgumentParser) -> None:
     )
     run.add_argument("--debug", action="store_true", help="the same as --loglevel debug")
     for name, does in (
-        ("fixquorum", "show this node's stored state; it sends no heartbeats and refuses all changes"),
-        ("noquorumlogging", "like fixquorum, and also check the replicated log without writing to it"),
+        ("fixquorum", "stay out of the cluster, and refuse all changes except the choice of another quorum"),
+        ("noquorumlogging", "stay out of the cluster, refuse all changes, and check the replicated log"),
         ("resetquorumlog", "rebuild a damaged quorum log from this node's stored state; no effect on an intact log"),
         ("nogroupinfoevtlogging", "do not log groups coming online or going offline"),
         ("norepevtlogging", "no effect: service logs are never replicated"),
@@ -270,65 +277,129 @@ def _speed_up_imports() -> None:
     sys.modules["rich"] = None  # type: ignore[assignment]
 
 
-def _run(options: argparse.Namespace) -> int:
-    from clussvc.eventlog.log import configure
-    from clussvc.linux.process.own_sources import pin_sources
-    from clussvc.service.daemon import ClusterService
-    from clussvc.service.hot_restart import take_over
-    from clussvc.setup.bootstrap import kill_orphaned_monitors, read_bootstrap, service_lock
+def _survive_hangup() -> None:
+    """Continue after the loss of the terminal. Unlike SIG_IGN, a handler is not inherited by other programs."""
+    signal.signal(signal.SIGHUP, lambda *_: None)
 
-    file = read_node_config(options.config)
+
+def _flags_of(options: argparse.Namespace) -> StartFlags:
+    flags = StartFlags(**{name: getattr(options, name) for name in StartFlags.__dataclass_fields__})
+    flags.validate()
+    return flags
+
+
+def _checked_node_config(path: Path) -> NodeConfig:
+    from clussvc.setup.bootstrap import read_bootstrap
+
+    file = read_node_config(path)
     members = read_bootstrap(file).members
     if file.node_id not in members:
         known = ", ".join(f"{number} ({member[0]})" for number, member in sorted(members.items()))
         reason = f"node_id is {file.node_id}, but this machine was set up as one of the nodes {known}"
-        raise ClusterError("node-file-bad", f"{options.config}: {reason}")
-    level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
-    flags = StartFlags(**{name: getattr(options, name) for name in StartFlags.__dataclass_fields__})
-    flags.validate()
+        raise ClusterError("node-file-bad", f"{path}: {reason}")
+    return file
+
+
+def _launch(options: argparse.Namespace) -> int:
+    _survive_hangup()
+    from clussvc.setup.launcher import launch
+
+    _flags_of(_parser().parse_args(["run", *options.switch]))
+    print(launch(options.config, _checked_node_config(options.config), options.switch), end="")
+    return 0
+
+
+def _run(options: argparse.Namespace) -> int:
+    _survive_hangup()
+    import structlog
+
+    import clussvc.service.daemon  # noqa: F401 -- load it before the sources are pinned
+    from clussvc.eventlog.log import configure
+    from clussvc.linux.process.own_sources import pin_sources
+    from clussvc.service.hot_restart import run_again
+    from clussvc.setup.bootstrap import service_lock
+    from clussvc.setup.start_request import Requester
+
+    file = _checked_node_config(options.config)
+    _flags_of(options)
     threading.excepthook = _die_with_thread
     with service_lock(file.data):
-        # Read the files again: before the lock was taken, the node may have been cleaned up and set up as another one.
+        # Read the file again: before the lock was taken, the node may have been cleaned up and set up as another one.
         file = read_node_config(options.config)
-        bootstrap = read_bootstrap(file)
+        requester = Requester(file.data)
+        if requester.switches:
+            options = _parser().parse_args([*_lasting_arguments(options), *requester.switches])
+        level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
         pin_sources(file.run)
         events = configure(file.data / "service.log", level=level, fields={"cluster": file.cluster, "node": file.node})
+        log = structlog.get_logger()
         try:
-            import structlog
-
-            log = structlog.get_logger()
-            for reason in flags.without_effect:
-                log.info("service.switch", because=reason)
-            handover = take_over()
-            ended = 0 if handover else kill_orphaned_monitors(file.run)
-            if ended:
-                log.warning("service.leftovers", monitors=ended)
-            try:
-                try:
-                    bootstrap, lost_log = (bootstrap, "") if handover else _prepare_start(file, bootstrap, flags)
-                    node = ClusterService(file, bootstrap, flags, lost_log, handover)
-                except OSError as error:
-                    where = error.filename or file.data
-                    raise ClusterError("write-failed", f"cannot use {where}: {error.strerror}") from error
-                node.config_path = options.config
-                reason = node.serve()
-            except ClusterError as error:
-                log.critical("service.refused", because=error.message, code=error.code)
-                raise
-            except Exception:
-                # The main loop hit a broken invariant. Whatever could be stopped cleanly has been stopped.
-                log.critical("service.dies", because="the main loop raised an exception", exc_info=True)
-                return BROKEN_INVARIANT
-            log.info("service.stopped", because=node.evicted_because or reason)
+            node = _serve(options, file, requester)
+        except ClusterError as error:
+            log.critical("service.refused", because=error.message, code=error.code)
+            requester.failed(error)
+            raise
+        except Exception:
+            # The main loop hit a broken invariant. Whatever could be stopped cleanly has been stopped.
+            log.critical("service.dies", because="the main loop raised an exception", exc_info=True)
+            return BROKEN_INVARIANT
         finally:
             events.close()
+    if node.forces_quorum and not node.was_signalled:
+        run_again(_lasting_arguments(options))
     if node.evicted_because:
         print(f"clussvc: {node.evicted_because}; its cluster state is being removed", file=sys.stderr)
         _clean_up(options.config)
     return 0
 
 
-def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) -> tuple[Bootstrap, str]:
+def _lasting_arguments(options: argparse.Namespace) -> list[str]:
+    """Return the command line of this service without its recovery switches."""
+    arguments = ["run", "--config", str(options.config), "--loglevel", "debug" if options.debug else options.loglevel]
+    if options.nogroupinfoevtlogging:
+        arguments.append("--nogroupinfoevtlogging")
+    return arguments
+
+
+def _serve(options: argparse.Namespace, file: NodeConfig, requester: Requester) -> ClusterService:
+    """Run the service under its lock, and return it when it has stopped."""
+    import structlog
+
+    from clussvc.service.daemon import ClusterService
+    from clussvc.service.hot_restart import take_over
+    from clussvc.setup.bootstrap import kill_orphaned_monitors, read_bootstrap
+
+    log = structlog.get_logger()
+    flags = _flags_of(options)
+    for reason in flags.without_effect:
+        log.info("service.switch", because=reason)
+    bootstrap = read_bootstrap(file)
+    lost_log = ""
+    handover = take_over()
+    ended = 0 if handover else kill_orphaned_monitors(file.run)
+    if ended:
+        log.warning("service.leftovers", monitors=ended)
+    try:
+        if handover:
+            # An in-place restart repeats the command line, but must not repeat a recovery.
+            flags = StartFlags(nogroupinfoevtlogging=flags.nogroupinfoevtlogging)
+        else:
+            bootstrap, lost_log = _prepare_start(file, bootstrap, flags, requester.started)
+        node = ClusterService(file, bootstrap, flags, lost_log, handover)
+    except OSError as error:
+        raise ClusterError("write-failed", f"cannot use {error.filename or file.data}: {error.strerror}") from error
+    node.config_path = options.config
+    reason = node.serve(requester.started)
+    log.info("service.stopped", because=node.evicted_because or reason)
+    if node.forces_quorum:
+        alone = StartFlags(forcequorum=(node.config().node_name(node.node_id()),))
+        _prepare_start(file, read_bootstrap(file), alone, requester.started)
+    return node
+
+
+def _prepare_start(
+    file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags, on_wait: Callable[[str], None]
+) -> tuple[Bootstrap, str]:
     """Apply the start flags before the service starts.
 
     Return the bootstrap record and, if the node must start without a log, the reason why its log is unusable.
@@ -345,7 +416,7 @@ def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) ->
     if flags.resetquorumlog:
         bootstrap, lost_log = reset_log(file, bootstrap)
     if flags.forcequorum:
-        bootstrap = force_quorum(file, bootstrap, flags.forcequorum)
+        bootstrap = force_quorum(file, bootstrap, flags.forcequorum, on_wait=on_wait)
     return bootstrap, lost_log
 
 
@@ -410,8 +481,9 @@ def _create(options: argparse.Namespace) -> int:
 
 def _start_command(config: Path) -> str:
     """Return the command that starts the service: by its unit, if systemd has one for this configuration file."""
-    units = (Path(each, "systemd/system/clussvc.service") for each in ("/etc", "/usr/lib"))
-    if config == DEFAULT_FILE and Path("/run/systemd/system").is_dir() and any(each.exists() for each in units):
+    from clussvc.setup.launcher import has_unit_file
+
+    if has_unit_file(config):
         return "systemctl enable --now clussvc"
     return f"clussvc run --config {config}"
 

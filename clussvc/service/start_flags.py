@@ -13,11 +13,11 @@ class StartFlags:
     """The flags of this start."""
 
     fixquorum: bool = False
-    """Show this node's stored state without taking part in the cluster, for inspection and for fixing its configuration
-    file.
+    """Show this node's stored state without taking part in the cluster, until an administrator chooses another quorum.
+    That forces quorum on this node alone.
     """
     noquorumlogging: bool = False
-    """Like fixquorum, but also read the log, without writing to it, and report any damage."""
+    """Show the stored state likewise, read the log without writing to it, and report any damage."""
     resetquorumlog: bool = False
     """Rebuild a damaged log from this node's stored state; no effect on an intact log.
 

@@ -50,7 +50,7 @@ WAIT_S_MAX: Final = 86_400.0
 BOOTSTRAP_FILE: Final = "birth.json"
 OWN: Final = re.compile(
     r"birth\.json|keys|log(-\d+)?|cluster\.db(-wal|-shm|-journal)?|run|boot|machine|forgotten|overruled|outdated|clone|lost"
-    r"|\.(birth\.json|boot|machine|forgotten|overruled|outdated|clone)\.new"
+    r"|start-request|\.(birth\.json|boot|machine|forgotten|overruled|outdated|clone)\.new"
 )
 """The files that a node creates in its data directory. Anything else there is left alone."""
 
@@ -319,7 +319,7 @@ def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
         names = ",".join(config.node_name(node) for node in sorted(others))
         yield (
             f"The vote of {config.node_name(own)} is gone, and without it {names} may have no majority. If so, and no "
-            f"witness breaks the tie, force quorum: clussvc run --forcequorum {names}."
+            f"witness breaks the tie, force quorum: cluster node start NODE --force-quorum {names}."
         )
 
 

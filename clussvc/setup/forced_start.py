@@ -188,11 +188,17 @@ def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
 
 
 def force_quorum(
-    file: NodeConfig, bootstrap: Bootstrap, names: tuple[str, ...], *, wait: Callable[[float], None] = time.sleep
+    file: NodeConfig,
+    bootstrap: Bootstrap,
+    names: tuple[str, ...],
+    *,
+    wait: Callable[[float], None] = time.sleep,
+    on_wait: Callable[[str], None] = lambda _: None,
 ) -> Bootstrap:
     """Perform ``forcequorum``: continue with only the listed nodes, as a majority node set.
 
     Returns when this node may start, which is when it or another listed node has created the new log or is about to.
+    ``on_wait`` gets a sentence for the administrator before this node waits for the others.
     Raises ClusterError: ``force-refused`` for an invalid list, and the errors of :func:`read_stored`.
     """
     stored = read_stored(file, bootstrap)
@@ -209,6 +215,9 @@ def force_quorum(
         index=stored.entry,
     )
     log.warning("quorum.forcing", nodes=", ".join(config.node_name(node) for node in listed), entry=stored.index)
+    others = ", ".join(config.node_name(node) for node in listed if node != own.node)
+    if others:
+        on_wait(f"Quorum is forced as soon as the service has been started with the same list on {others}.")
     return ForceQuorumNegotiation(file, bootstrap, stored, own, wait).run()
 
 
@@ -222,8 +231,7 @@ def _listed(file: NodeConfig, config: Config, names: tuple[str, ...]) -> tuple[N
     if file.node_id not in listed:
         raise ClusterError(
             "force-refused",
-            f"{file.node} is not on the list, so it must stay stopped until one of {', '.join(names)} is up again"
-            " without --forcequorum",
+            f"{file.node} is not on the list, so it must stay stopped until one of {', '.join(names)} is up again",
         )
     return listed
 

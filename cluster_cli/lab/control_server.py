@@ -185,6 +185,11 @@ class ControlServer:
             # The status 1 of the real program is reserved for errors of the lab.
             enabled = node.name in self.enabled
             return {"status": 0 if enabled else INACTIVE, "text": "enabled" if enabled else "disabled"}
+        if verb == "show" and "--property=LoadState" in words:
+            return {"text": "loaded"}
+        if verb == "start" and "--no-block" in words and not running:
+            node.start_service()
+            return None
         known = ("start", "stop", "restart", "enable", "disable", "daemon-reload")
         assert verb in known, f"the lab's systemctl supports only {', '.join(known)}, status, is-active, is-enabled"
         if verb == "enable":

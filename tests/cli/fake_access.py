@@ -102,6 +102,7 @@ class FakeAccess:
     """A cluster of three nodes, all up. The local node is NODE1, the coordinator."""
 
     def __init__(self, name: str = "DEMO", types: Sequence[TypeDeclaration] | None = None) -> None:
+        self.read_only_switch = ""
         self._types = tuple(built_in_declarations() if types is None else types)
         self._lock = threading.RLock()
         self._news = threading.Condition(self._lock)
@@ -269,6 +270,7 @@ class FakeAccess:
         }
         running = frozenset(NodeId(number) for number in (1, 2, 3) if number not in self._off)
         return LiveView(
+            read_only_switch=self.read_only_switch,
             node=NodeId(1),
             phase=NodePhase.MEMBER if self.quorum else NodePhase.RELEASING,
             incarnation=1,
@@ -325,6 +327,10 @@ class FakeAccess:
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
         with self._news:
             return self._news.wait_for(lambda: self._index >= index, timeout=timeout_ms / 1000)
+
+    def force_quorum(self) -> None:
+        self.read_only_switch = ""
+        self.quorum = True
 
     def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
         kinds = {"majority": QuorumKind.MAJORITY, "local": QuorumKind.LOCAL}

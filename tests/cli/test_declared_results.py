@@ -65,6 +65,7 @@ ARGUMENTS = {
     **dict.fromkeys(("Insight.shutdown_check", "Upkeep.restart"), ("NODE2",)),
     **dict.fromkeys(("PostgreSQL.job", "FileServer.job", "Resource.job"), ("NODE1", "0" * 8)),
     "Cluster.progress": ("group online", ["WEB"]),
+    "Cluster.force_quorum": ("NODE1",),
     "Cluster.make_join_token": ("NODE4", 60),
     "Cluster.make_admin_certificate": ("alice", "operator"),
     "Cluster.what_if": ("node", "down", "NODE1"),
@@ -175,6 +176,7 @@ def test_every_answer_has_the_declared_type(state, tmp_path):
 
     refusals = {}
     for query in queries:
+        access.read_only_switch = "fixquorum" if query.method == "force_quorum" and access.quorum else ""
         answer = ask(access, query)
         if "report" in answer:
             refusals[declaration_of(query).name] = answer["report"]

@@ -52,7 +52,7 @@ def test_without_quorum_no_storage_is_prepared(monkeypatch):
         handler(access).set_quorum("request-1", "", 0, 0, "/srv/q"),
         handler(access).set_witness("request-2", "/mnt/w"),
     ):
-        assert "'clussvc run --forcequorum NODE1'" in answer["report"]["message"]
+        assert "'cluster node start NODE1 --force-quorum NODE1 --force'" in answer["report"]["message"]
 
 
 def test_a_complete_refusal_message_is_not_wrapped_again(monkeypatch):

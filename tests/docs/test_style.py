@@ -74,3 +74,9 @@ def test_only_the_release_pages_remark_on_functional_levels() -> None:
 
 def test_manual_stays_short() -> None:
     assert sum(map(hand_written_words, DOCS.rglob("*.md"))) <= WORDS_MAX, "see python -m tests.docs.word_count"
+
+
+@pytest.mark.parametrize("path", PAGES, ids=page_id)
+def test_no_page_runs_the_service_in_a_shell(path: Path) -> None:
+    """Nothing would restart it there. Special starts are options of ``cluster node start``."""
+    assert not re.findall(r"clussvc run\b.*&(?!&)|clussvc run +(?:--|/)\w*quorum", path.read_text())

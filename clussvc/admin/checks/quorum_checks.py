@@ -12,12 +12,14 @@ from clussvc.diagnostics.snapshot import Answers
 from clussvc.membership.timing_advice import ruled_out
 from clussvc.model import reports
 from clussvc.model.config import Config
-from clussvc.model.quorum import Quorum
+from clussvc.model.messages import Listed, Message, Suggestion
+from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.settings import RELEASED_PROFILES, Timing, parse_profile
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness
 from clussvc.ports import ClusterAccess
+from clussvc.quorum.repair_advice import read_only_refusal
 
 Problems = dict[str, str | None]
 """By node name: why it cannot use the disk or witness; empty if it can; None if unknown."""
@@ -101,7 +103,30 @@ def refusal_without_quorum(access: ClusterAccess) -> Report | None:
     view = access.view()
     if view.holds_quorum and view.phase in (NodePhase.MEMBER, NodePhase.STOPPING):
         return None
+    if view.read_only_switch:
+        return read_only_refusal(access.config().node_name(view.node), view.read_only_switch)
     return reports.no_quorum(access.config().node_name(view.node), view.note, view.witness_tie)
+
+
+def local_quorum_refusal(access: ClusterAccess) -> Report | None:
+    """Refuse a local quorum beside other nodes. Unlike ``apply``, this knows which node is meant to remain."""
+    config = access.config()
+    others = [node for node in config.nodes.values() if node.id != access.node_id()]
+    if not others or config.witness.configured or config.fencing_breaks_ties:
+        return None
+    reason = Message(
+        "a local quorum allows only one node; evict {others} first ({command})",
+        others=Listed([node.name for node in others]),
+        command=Suggestion("node evict", "NAME"),
+    )
+    if config.quorum.replicated and config.voters == {access.node_id()}:
+        reason = Message(
+            "it has other nodes. No change is needed, because {node} has the only vote and runs without {others}",
+            node=config.node_name(access.node_id()),
+            others=Listed([node.name for node in others]),
+        )
+    refusal = reports.quorum_cannot_become(config.quorum.kind.value, QuorumKind.LOCAL.value, reason)
+    return refusal_without_quorum(access) or refusal
 
 
 def unreachable_node(access: ClusterAccess) -> str:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from clussvc import __version__, api
 from clussvc.admin.checks import quorum_checks, witness_choice
+from clussvc.admin.checks.eviction import down_node_refusal
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
@@ -217,6 +218,8 @@ class ClusterHandler(Handler):
         wanted = known[kind] if kind else QuorumKind.DISK if place else present.kind
         if place and wanted is not QuorumKind.DISK:
             raise BadArgument("A {wanted} has no path; omit {option}.", wanted=wanted.value, option=Flag("path"))
+        if wanted is QuorumKind.LOCAL:
+            raise_if_refused(quorum_checks.local_quorum_refusal(self.access))
         same = wanted is present.kind if not place else False
         if not place and wanted is QuorumKind.DISK and same and hold_ms:
             self._check_leases(replace(present, hold_ms=max(0, hold_ms)))
@@ -234,6 +237,18 @@ class ClusterHandler(Handler):
         if quorum.on_disk:
             self.notes += quorum_checks.disk_warnings(self.access, quorum)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version)
+
+    @answers(api.cluster.force_quorum)
+    def force_quorum(self, node_name: str) -> str:
+        node = self.node(node_name)
+        if not node_name or node.id != self.access.node_id() or self.access.view().read_only_switch != "fixquorum":
+            raise BadArgument("Name the answering node, which must have been started with fixquorum.")
+        if not self.caller.local:
+            # Without quorum, this node may not know that the caller's certificate was revoked.
+            raise BadArgument("Quorum can only be forced locally; run the command on {node}.", node=node.name)
+        self.access.audit("force_quorum", f"A forced quorum on {node.name} was requested.", self.author, warning=True)
+        self.access.force_quorum()
+        return node.name
 
     def _check_before_preparing(self, wanted: Quorum) -> None:
         """Refuse now what would otherwise be refused after the disk has been written."""
@@ -290,6 +305,7 @@ class ClusterHandler(Handler):
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
             raise BadArgument("A token can be valid for 1 to {limit} seconds.", limit=TOKEN_VALID_S_MAX)
         self.require_quorum_if_remote("A join token")
+        raise_if_refused(down_node_refusal(self.config, node_name))
         created = raise_if_refused(self.access.make_join_token(node_name=node_name, valid_s=valid_s))
         self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
         return created

@@ -218,3 +218,7 @@ class NodeHandler(Handler):
     @makes(api.node.evict)
     def evict(self, name: str) -> Update:
         return updates.EvictNode(node=self.node(name).id)
+
+    @makes(api.node.replace)
+    def replace(self, name: str) -> Update:
+        return updates.EvictNode(node=self.node(name).id, replace=True)

@@ -71,6 +71,8 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     """
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return describe_all_maintenance(config)[:10]
+    if view.read_only_switch:
+        return [f"Node {config.node_name(view.node)} is read-only: {view.note}. This output may be out of date."]
     phase = "waiting to join" if view.phase is NodePhase.ASKING else view.phase.value
     reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", STOPPING) else ""
     if view.tie:
@@ -165,6 +167,7 @@ def quorum_of(config: Config, view: LiveView, seen_by: dict[str, str | None]) ->
         "warnings": [view.tie] if view.tie else tie_warnings(config),
         "witness_tie": view.witness_tie.value if view.witness_tie else "",
         "witness_trouble": view.witness_problem,
+        "read_only_switch": view.read_only_switch,
         "asked_node": config.node_name(view.node),
         "votes_needed": view.votes_needed,
         "votes_held": view.votes_held,

@@ -97,6 +97,7 @@ class QuorumStatus(_Votes):
     witness_tie: str
     witness_trouble: str | None
     asked_node: str
+    read_only_switch: str
     seen_by: dict[str, str | None]
 
 

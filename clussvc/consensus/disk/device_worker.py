@@ -42,7 +42,7 @@ _SAME_DISK = (
     "Make sure that every node finds the same disk under that name, or set 'quorum_device' in this node's "
     "configuration file"
 )
-_FORCE_QUORUM = "force quorum with 'clussvc run --forcequorum NODE,...'"
+_FORCE_QUORUM = "force quorum with 'cluster node start NODE --force-quorum NODE,...'"
 
 
 class DeviceWorker:

@@ -25,6 +25,7 @@ from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import is_store_url
 from clussvc.patching.report import patch_advice, paused_advice
+from clussvc.quorum.repair_advice import lost_disk_advice, read_only_advice
 
 
 def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:
@@ -42,8 +43,35 @@ def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:
         )
     if is_current(view):
         yield from _expiring_quorum(snapshot)
+    elif view.read_only_switch:
+        yield _read_only(snapshot)
     else:
         yield _not_current(snapshot)
+
+
+def unit_problems(snapshot: Snapshot) -> Iterator[Problem]:
+    """Report that the service of the answering node was not started by its systemd unit."""
+    if snapshot.view.outside_unit:
+        name = snapshot.config.node_name(snapshot.view.node)
+        yield of_node(name)(
+            code="service-outside-unit",
+            summary=f"the service of {name} runs outside its systemd unit",
+            cause="nothing restarts it after a failure, or moves its groups at a shutdown",
+            next_step=f"When its groups can move or stop, run on it: cluster node stop {name} --wait --force && "
+            "systemctl start clussvc",
+        )
+
+
+def _read_only(snapshot: Snapshot) -> Problem:
+    name = snapshot.config.node_name(snapshot.view.node)
+    return of_cluster(snapshot.config)(
+        node=name,
+        code="no-quorum",
+        health=Health.FAILED,
+        summary=f"{name} is read-only and runs no groups",
+        cause=f"it was started with {snapshot.view.read_only_switch}",
+        next_step=read_only_advice(name, snapshot.view.read_only_switch),
+    )
 
 
 def _not_current(snapshot: Snapshot) -> Problem:
@@ -79,6 +107,9 @@ def _not_current(snapshot: Snapshot) -> Problem:
         step = f"{own} {step}" if has_advice or tie else own  # A direct link also goes down with the peer.
     elif repair and not view.tie:
         step = f"{repair} {step}" if missing or (tie and device) else repair
+    elif view.disk_problem:
+        step = f"Restore access to {config.quorum_device_description}. If no node can use it again, "
+        step = masked_text(step) + lost_disk_advice(name)
     elif hears_nobody and not view.tie:
         step = f"Otherwise, {step[0].lower()}{step[1:]}" if has_advice and not tie else step
         blocked = f"incoming traffic may be blocked on {name}: check its interfaces, cables and firewall"
@@ -239,7 +270,10 @@ def deletion_problems(snapshot: Snapshot) -> Iterator[Problem]:
 def _down(snapshot: Snapshot, node: Node) -> Problem:
     name, start, since_ms = node.name, "Start the service on it: systemctl start clussvc", node.down_ms
     links, repair = link_obstacle(snapshot.config, snapshot.view, node.id) or ("", "")
-    if node.joining:
+    if node.vacant:
+        code, summary, cause = "node-joining", "is being replaced", "its new machine has not joined yet"
+        step = advice("For the command with which it joins, run:", "node replace", node=name)
+    elif node.joining:
         code, summary, cause = "node-joining", "is joining", "it is not a member yet"
         step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
     elif snapshot.config.quarantined(node, snapshot.now_ms):

@@ -54,6 +54,7 @@ RULES: Final[tuple[Rule, ...]] = (
     operation_problems.operation_problems,
     operation_problems.stalled_operations,
     node_problems.deletion_problems,
+    node_problems.unit_problems,
     node_problems.maintenance_problems,
     recovery_problems.recovery_problems,
 )

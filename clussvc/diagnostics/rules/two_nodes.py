@@ -7,6 +7,7 @@ from clussvc.membership.fence_levels import verified_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.view import LiveView
+from clussvc.quorum.repair_advice import force_command
 
 
 def tie_warnings(config: Config) -> list[str]:
@@ -73,5 +74,5 @@ def survivor_advice(config: Config, view: LiveView, peer: Node) -> str:
     loss = f", losing any changes that {peer.name} made alone" if config.has_arbiter or config.dynamic_votes else ""
     return (
         f"{first} {peer.name} or repair the network. To continue without it{loss}, power it off, then run on {name}: "
-        f"systemctl stop clussvc; clussvc run --forcequorum {name}"
+        f"{force_command(name)}"
     )

@@ -12,6 +12,7 @@ from clussvc.global_update.apply.constraints import with_renamed_references
 from clussvc.global_update.apply.network.networks import find_network, with_network
 from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.apply.quorum.timing import maximum_lease_problem, with_timing_settings
+from clussvc.global_update.apply.replacement import vacancy_named
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.names import check_name, check_new_name
@@ -191,7 +192,7 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
     at_ms = update.at_ms or at_ms
     if not 0 < len(update.token) <= TOKEN_LENGTH_MAX or not _SHA256.fullmatch(update.secret_sha256):
         return bad_argument("A join token has a name and the SHA-256 of its secret in 64 lower-case hex digits.")
-    if update.node_name:
+    if update.node_name and vacancy_named(config, update.node_name) is None:
         bad = check_new_name(config, "node", update.node_name)
         if bad is not None:
             return bad

@@ -10,6 +10,7 @@ from dataclasses import replace
 from clussvc.global_update.apply.cluster import check_endpoints
 from clussvc.global_update.apply.network.networks import check_on_internal_network
 from clussvc.global_update.apply.quorum.change import unsettled_nodes
+from clussvc.global_update.apply.replacement import check_number_left, vacancy_named, with_successor
 from clussvc.global_update.checks.names import check_new_name
 from clussvc.global_update.refusals import quorum_change_unfinished, still_voter
 from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
@@ -36,32 +37,29 @@ EVICTED_MAX = 1_024
 
 
 def admit_node(config: Config, update: AdmitNode) -> Result:
-    """Consume a join token and add the node under the next number. It is not up and has no vote yet."""
+    """Consume a join token and add the node under the next number, or fill a vacancy. It has no vote yet."""
     token = config.tokens.get(update.token)
     if token is None or token.secret_sha256 != update.secret_sha256:
         # Both cases get the same refusal so that it does not reveal which tokens exist.
         return token_refused(Message("it is unknown or has already been used", "token-unknown"))
-    bad = _token_problem(token, update) or check_new_name(config, "node", update.node_name)
+    vacancy = vacancy_named(config, update.node_name)
+    bad = _token_problem(token, update)
+    bad = bad or check_new_name(config, "node", update.node_name, instead_of=vacancy.name if vacancy else "")
     bad = bad or check_endpoints(update.addresses, update.port, update.admin_port)
     bad = bad or check_on_internal_network(config, update.addresses)
     if bad is not None:
         return bad
     if config.quorum.kind is QuorumKind.LOCAL:
         return joins_refused(config.name)
-    if config.quorum.on_disk and config.next_node_id > NODE_NUMBER_MAX:
+    if vacancy is None and config.quorum.on_disk and config.next_node_id > NODE_NUMBER_MAX:
         return limit_reached("node numbers on a quorum disk", NODE_NUMBER_MAX)
-    if len(config.nodes) >= NODES_MAX:
+    if vacancy is None and len(config.nodes) >= NODES_MAX:
         return limit_reached("nodes", NODES_MAX)
-    node = Node(
-        id=NodeId(config.next_node_id),
-        name=update.node_name,
-        addresses=update.addresses,
-        port=update.port,
-        admin_port=update.admin_port,
-    )
+    node = vacancy or Node(id=NodeId(config.next_node_id), name=update.node_name, addresses=(), port=0)
+    node = replace(node, vacant=False, addresses=update.addresses, port=update.port, admin_port=update.admin_port)
     admitted = replace(
         with_node(config, node),
-        next_node_id=config.next_node_id + 1,
+        next_node_id=max(config.next_node_id, node.id + 1),
         tokens={known: other for known, other in config.tokens.items() if known != token.id},
     )
     message = f"Node {node.name} became a member of cluster {config.name} as node {node.id}."
@@ -185,13 +183,18 @@ def evict_node(config: Config, update: EvictNode) -> Result:
         return last_node(node.name)
     if node.up:
         return node_is_up(node.name, "it cannot be evicted")
-    if node.evicting:
+    if update.replace and node.vacant and not node.evicting:
         return Accepted(config=config)
+    if node.evicting and node.replacing == update.replace:
+        return Accepted(config=config)
+    no_number = check_number_left(config) if update.replace else None
+    if no_number is not None:
+        return no_number
     if node.voter and down_voters_needed(config, node):
         return vote_needed(node.name, down_voters_needed(config, node))
     message = f"Node {node.name} is being evicted from cluster {config.name}."
     return Accepted(
-        config=with_node(config, replace(node, evicting=True)),
+        config=with_node(config, replace(node, evicting=True, replacing=update.replace)),
         records=event_records("node.evicting", message, kind="node", subject=node.name, node=node.name),
     )
 
@@ -207,6 +210,10 @@ def remove_node(config: Config, update: RemoveNode) -> Result:
         return node_is_up(node.name, "it cannot be evicted")
     if node.voter:
         return still_voter(node.name)
+    message = f"Node {node.name} was evicted from cluster {config.name}."
+    if node.replacing and check_number_left(config) is None:
+        config = with_successor(config, node)
+        message += " Its name and settings are kept for a new machine."
     left = replace(
         config,
         nodes={known: other for known, other in config.nodes.items() if known != node.id},
@@ -215,7 +222,6 @@ def remove_node(config: Config, update: RemoveNode) -> Result:
         evicted=(*config.evicted, node.id)[-EVICTED_MAX:],
         fence_devices={known: device for known, device in config.fence_devices.items() if device.node != node.id},
     )
-    message = f"Node {node.name} was evicted from cluster {config.name}."
     return Accepted(
         config=left,
         records=event_records(

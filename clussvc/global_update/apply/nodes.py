@@ -85,6 +85,8 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
+    if node.vacant:
+        return stale(f"no machine has joined as {node.name}")
     if update.incarnation != node.incarnation:
         return stale(f"{node.name} was admitted meanwhile (incarnation {node.incarnation})")
     if (update.boot, update.attempt) <= (node.boot, node.attempt):
@@ -156,6 +158,7 @@ def _next_incarnation(node: Node, update: NodeUp) -> Node:
         stopping=False,
         # Eviction applies to a node that is down. A node that returns first stays until it is evicted again.
         evicting=False,
+        replacing=False,
         incarnation=node.incarnation + 1,
         boot=update.boot,
         attempt=update.attempt,

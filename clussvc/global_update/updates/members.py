@@ -53,6 +53,8 @@ class EvictNode:
     """Start evicting a node that is down. The coordinator removes its vote and then the node."""
 
     node: NodeId
+    replace: bool = False
+    """Keep its name and settings for a new machine."""
 
 
 @tagged("RemoveNode")

@@ -10,6 +10,7 @@ from typing import Final
 HISTORY: Final = {
     "audit.backup": "A backup with all keys and secrets was made.",
     "audit.certificate": "A client certificate was issued or renewed.",
+    "audit.force_quorum": "Another quorum was chosen on a node that was started with fixquorum.",
     "audit.console_link audit.join_token": "A sign-in link or a join token was issued.",
     "audit.database-job audit.domain-job audit.resource-job": (
         "An administrator started a job of a database, of a file server or of a plug-in."

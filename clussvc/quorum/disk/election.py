@@ -92,7 +92,7 @@ class DiskCandidate:
                 STALE,
                 "the quorum disk that this node sees is missing the owner's writes: it is a copy, or was restored "
                 "from one. Check that this path is the same disk on every node. If the disk no longer has an owner, "
-                f"start the last owner with 'clussvc run --resetquorumlog', or {FORCE_QUORUM_HINT}",
+                f"start the last owner with 'cluster node start NODE --resetquorumlog', or {FORCE_QUORUM_HINT}",
             )
         return slots
 

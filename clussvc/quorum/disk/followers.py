@@ -138,7 +138,7 @@ class DiskFollowers:
                 "quorum-damaged",
                 f"node {node} has applied entry {index}, but the log on the quorum disk ends at "
                 f"{self._applied.index}: acknowledged entries are lost. Stop all nodes, and start the most up-to-date "
-                "one with 'clussvc run --resetquorumlog'",
+                "one with 'cluster node start NODE --resetquorumlog'",
             )
         self.send(node, LogMark(epoch=self._lease.epoch, index=index, mark=""))
 

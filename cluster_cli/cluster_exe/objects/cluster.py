@@ -182,7 +182,7 @@ CLUSTER = ObjectSpec(
             "config adopt",
             run=lambda session, line: commands.configuration.adopt(session, split_list(line.value)),
         ),
-        WAIT.of("shutdown", "startup", "rebalance", "adopt", "apply", "restore", "undo"),
+        WAIT.of("shutdown", "startup", "rebalance", "adopt", "apply", "restore", "undo", "quorumresource"),
         action("/testnotification", "notification test"),
         query("/outcome:REQUEST", "outcome"),
         NODES._replace(help="The machines; they must be reachable as root over ssh.").of(
@@ -245,7 +245,7 @@ CLUSTER = ObjectSpec(
             "apply", "restore", harmless=True
         ),
         modifier("/yes", "Do not ask for confirmation.").of(
-            "apply", "restore", "undo", "shutdown", "rebalance", "upgrade", harmless=True
+            "apply", "restore", "undo", "shutdown", "rebalance", "upgrade", "quorumresource", harmless=True
         ),
         *secret_options("quorumresource"),
         *(each._replace(aliases=("test",)) if each is WHAT_IF else each for each in COMMON),

@@ -33,8 +33,16 @@ NODE = ObjectSpec(
         action("/resume", "node resume"),
         HOLD,
         action("/start", "node start"),
+        modifier("/forcequorum|fo:NODE[,NODE...]", "With /start: continue with only these nodes.").of("start"),
+        modifier("/fixquorum|fq", "With /start: stay read-only until another quorum is chosen.").of("start"),
+        modifier("/resetquorumlog|rq", "With /start: replace a damaged log.").of("start"),
+        modifier("/noquorumlogging|nq", "With /start: stay read-only, and check the log.").of("start"),
+        modifier("/nogroupinfoevtlogging|ng", "With /start: do not log the starts and stops of groups.").of("start"),
+        modifier("/loglevel:LEVEL", "With /start: the level of the service log, such as debug.").of("start"),
         action("/stop", "node stop"),
         action("/evict", "node evict"),
+        action("NAME /replace", "node replace"),
+        modifier("/validfor:SECONDS", "With /replace: how long the join token is valid.").of("replace"),
         action(
             "/forcecleanup|force",
             "node force-cleanup",
@@ -56,8 +64,8 @@ NODE = ObjectSpec(
         modifier("/transient", "The attribute lasts only until the node goes down.").of(
             "setattribute", "deleteattribute"
         ),
-        WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),
-        YES.of("stop", "setattribute", "deleteattribute"),
+        WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup", "replace"),
+        YES.of("stop", "setattribute", "deleteattribute", "start", "replace"),
         *secret_options(),
         *COMMON,
     ),

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import socket
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
+from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
@@ -18,15 +21,21 @@ from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import NODE, SECONDS, TEXT, Word
+from cluster_cli.commands.kinds import NODE, SECONDS, TEXT, Choice, Word
+from cluster_cli.commands.nodes import recovery
 from cluster_cli.commands.services import moving
+from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
+if TYPE_CHECKING:
+    from clussvc.setup.node_config import NodeConfig
+
 DRAIN_S = 20.0
 PROBLEMS_MAX = 10
-START_COMMAND = "clussvc run"
+EVICTION_S = 60.0
+START_S = 60.0
 WAIT_FOR_MONITORS_S = 10.0
 """How long a clean-up waits by default for resource monitors to exit."""
 WAIT_S_MAX = 86_400.0
@@ -109,6 +118,26 @@ def evict(session: Session, node: str | None) -> Screen:
     session.progress(f"Evicting node '{name}'...")
     session.change(api.node.evict(name))
     return common.done(f"Node '{name}' will leave the cluster as soon as the nodes that are up agree.")
+
+
+@change("node replace")
+@_NAME
+@option("--valid-for", SECONDS, "How long the token is valid; 1h by default.")
+def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
+    """Replace a dead node's machine, and keep its settings.
+
+    This evicts the old machine, and prints the command with which the new one joins.
+    """
+    session.require_level(4)
+    name = common.single(session.call(api.node.status(node)))["name"]
+    if not session.whatif:
+        session.refuse_unconfirmed_risks()
+        session.assess([api.node.replace(name)], only="data-lost")
+    session.change(api.node.replace(name))
+    progress, reason = common.wait_for_outcome(session, "node evict", name, session.limit_s(EVICTION_S))
+    if progress is not WaitState.DONE:
+        return common.with_outcome(progress, reason, common.done("No join token was issued; repeat this command."))
+    return commands.setup.join_tokens(session, [name], valid_for)
 
 
 @change("node pause")
@@ -228,55 +257,113 @@ def restart(session: Session, node: str | None) -> Screen:
 
 @change("node start", local=True)
 @_NAME
-def start(session: Session, node: str | None) -> Screen:
-    """Start the cluster service. Run this on that machine."""
-    here = {socket.gethostname().casefold(), socket.gethostname().split(".")[0].casefold()}
+@option("--force-quorum", Word("node,..."), "Continue with only these nodes. Needs --force.", "--forcequorum")
+@flag("--fix-quorum", "Stay read-only until another quorum is chosen.", "--fixquorum")
+@flag("--reset-quorum-log", "Replace a damaged log. Needs --force.", "--resetquorumlog")
+@flag("--no-quorum-logging", "Stay read-only, and check the log.", "--noquorumlogging")
+@flag("--no-group-info-evt-logging", "Leave the starts and stops of groups out of the service log.")
+@option("--log-level", Choice("debug", "info", "warning", "error", "critical"), "The level of the service log.")
+def start(session: Session, node: str | None, **options: str | bool | None) -> Screen:
+    """Start the cluster service. Run this on that machine.
+
+    The options apply to this start only. With one, a service that has no quorum is restarted.
+    """
+    switches = [_switch(name, value) for name, value in options.items() if value not in (None, False)]
+    running = _check_start(session, node, is_special=bool(switches))
+    if options["force_quorum"] is not None:
+        recovery.confirm_forced_quorum(session, _forced_nodes(session, str(options["force_quorum"]), running))
+    if options["reset_quorum_log"]:
+        recovery.confirm(session, "Changes that are only in the damaged log are lost.")
+    session.close()
+    remarks = start_local_service(session, switches, restart=bool(running))
+    stays_out = options["fix_quorum"] or options["no_quorum_logging"]
+    forces_alone = options["force_quorum"] and not remarks
+    if stays_out or not (session.waits or forces_alone):
+        return common.done(" ".join(["The cluster service was started.", *remarks]))
+    limit_s = session.limit_s(START_S)
+    progress, reason = common.poll_for_outcome(session, lambda: recovery.membership(session), limit_s)
+    screen = common.table(session, "node", None) if progress is WaitState.DONE else common.done(" ".join(remarks))
+    return common.with_outcome(progress, reason, screen)
+
+
+def _switch(name: str, value: object) -> str:
+    """Spell an option of ``node start`` as a switch of ``clussvc run``."""
+    switch = f"--{name.replace('_', '')}"
+    return switch if value is True else f"{switch}={value}"
+
+
+def _check_start(session: Session, node: str | None, *, is_special: bool) -> str:
+    """Refuse to start another machine, or to restart a member. Return the node's name if its service runs."""
     try:
         running = str(session.call(api.node.local())["name"])
     except ClusterError as problem:
         if problem.code != "service-not-running":
             raise
         running = ""
-    if running and (node is None or node.casefold() == running.casefold()):
-        raise CommandFailed(
-            Win32.NODE_ALREADY_UP, f"The cluster service on node '{running}' is already running.", "node-already-up"
-        )
-    if running or (node is not None and node.casefold() not in here):
-        raise CommandFailed(
-            Win32.NODE_DOWN,
-            f"The cluster service of node '{node}' can only be started on that machine:"
-            f" run 'systemctl start clussvc' or '{START_COMMAND}' there.",
-            "start-elsewhere",
-        )
-    start_local_service(session)
-    if not session.waits:
-        return common.done("The cluster service was started.")
-
-    def poll() -> tuple[WaitState, str]:
-        try:
-            local = session.call(api.node.local())
-        except ClusterError as problem:
-            if problem.code not in ("connection-lost", "service-not-running"):
-                raise
-            return WaitState.PENDING, "The cluster service does not answer yet."
-        up = local["state"] in ("Up", "Paused")
-        return (WaitState.DONE if up else WaitState.PENDING), f"Node '{local['name']}' is {local['state']}."
-
-    progress, reason = common.poll_for_outcome(session, poll, session.limit_s())
-    return common.with_outcome(progress, reason, common.table(session, "node", None))
+    except CommandRefused as refused:
+        if refused.report.code != recovery.NOT_READY or not is_special:
+            raise
+        running = ""
+    is_here = node is None or node.casefold() in ({running.casefold()} if running else _local_names())
+    if running and is_here:
+        quorum = session.call(api.cluster.quorum())
+        may_restart = quorum.get("read_only_switch") or (is_special and not quorum["holds_quorum"])
+        if not may_restart:
+            state = "running and has quorum" if is_special else "running"
+            message = f"The cluster service on node '{running}' is already {state}."
+            raise CommandFailed(Win32.NODE_ALREADY_UP, message, "node-already-up")
+    if not is_here or ((running or is_special) and not _is_local_service(session)):
+        message = f"The cluster service of node '{node or running}' can only be started on that machine."
+        raise CommandFailed(Win32.NODE_DOWN, f"{message} Run this command there, as root.", "start-elsewhere")
+    return running
 
 
-def start_local_service(session: Session) -> None:
-    """Start the service on this machine with systemd."""
-    if not os.path.isdir("/run/systemd/system"):
-        message = f"This machine does not run systemd; start the service with '{START_COMMAND}'."
-        raise CommandFailed(Win32.SERVICE_DISABLED, message, "no-service-manager")
+def _node_config() -> NodeConfig:
+    from clussvc.setup.node_config import DEFAULT_FILE, read_node_config
+
+    return read_node_config(Path(os.environ.get("CLUSSVC_CONFIG") or DEFAULT_FILE))
+
+
+def _local_names() -> set[str]:
+    host = socket.gethostname().casefold()
+    names = {host, host.split(".")[0]}
+    with contextlib.suppress(ClusterError):
+        names.add(_node_config().node.casefold())
+    return names
+
+
+def _is_local_service(session: Session) -> bool:
+    """Return whether the answering service is the one that a restart on this machine would stop."""
+    if session.target is not None:
+        return False
+    path = session.socket_path or os.environ.get("CLUSSVC_SOCKET")
+    own = _node_config().socket
+    return not path or Path(path).resolve() == own.resolve()
+
+
+def _forced_nodes(session: Session, listed: str, running: str) -> list[str]:
+    """Return the nodes of a forced quorum. A running service checks them, so that a mistake does not stop it."""
+    names = [name for name in split_list(listed) if name]
+    if running:
+        names = [common.single(session.call(api.node.status(name)))["name"] for name in names]
+    if not names or (running and running not in names):
+        raise UsageError(f"{session.option('force-quorum')} needs all remaining nodes, including this one.")
+    return names
+
+
+def start_local_service(session: Session, switches: Sequence[str] = (), *, restart: bool = False) -> list[str]:
+    """Start the service on this machine, and return its remarks on what it waits for."""
     session.progress("Starting the cluster service on this machine...")
+    if switches or restart or not os.path.isdir("/run/systemd/system"):
+        arguments = [f"--switch={switch}" for switch in switches]
+        return common.service_program(["launch", *arguments], quiet=True, own_code=True)
+    # This needs no access to the data directory, so it also works for users whom polkit allows it.
     result = subprocess.run(["systemctl", "start", "clussvc"], check=False, capture_output=True, text=True, timeout=120)
     if result.returncode:
         raise CommandFailed(
             Win32.SERVICE_DISABLED, f"systemctl could not start clussvc: {result.stderr.strip()}", "start-failed"
         )
+    return []
 
 
 @change("node force-cleanup", local=True)

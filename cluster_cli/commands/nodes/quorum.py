@@ -13,11 +13,14 @@ from clussvc.model.voting.witness_url import is_store_url
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import FILE, LOCATION, Amount, Choice, Word
+from cluster_cli.commands.nodes import recovery
 from cluster_cli.commands.nodes.cluster import describe_timing
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError, amount_of
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, UsageError, WaitState, amount_of
 
+CHANGE_S: Final = 120.0
+"""How long a command waits by default for a new quorum to take effect."""
 KINDS: Final = {
     **dict.fromkeys(("majority", "mns", "majority node set"), "majority node set"),
     **dict.fromkeys(("local", "local quorum"), "local quorum"),
@@ -52,7 +55,7 @@ def set_(
 ) -> Screen:
     """Change the kind of quorum or the quorum disk.
 
-    --force overwrites whatever the disk contains.
+    --force overwrites whatever the disk contains. After a start with --fix-quorum, it confirms a forced quorum instead.
     """
     if not (kind or path or path_file or max_log_size or disk_lease):
         raise UsageError("Give a kind of quorum, or an option to change.")
@@ -78,7 +81,40 @@ def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int)
             f"'{wanted}' is not majority, local or disk; give the disk itself with {session.option('path')}."
         )
     location = path or (wanted if kind is None else "")
-    session.change(api.cluster.set_quorum(kind or "", size_kb, hold_ms, location, session.force))
+    overwrite = session.force
+    is_new = bool(kind or location) and not session.whatif
+    before = session.call(api.cluster.quorum()) if is_new else None
+    if before and before.get("read_only_switch") == "fixquorum":
+        if kind not in (None, KINDS["disk"]) and (location or size_kb or hold_ms):
+            raise UsageError(f"A {kind} has no path, log size or disk lease.")
+        node = before["asked_node"]
+        recovery.force_for_repair(session, node)
+        session.note(
+            f"Quorum was forced, and {node} now runs normally. Keep it up until the other nodes have rejoined."
+        )
+        if kind == KINDS["local"] and len(session.call(api.node.status())) > 1:
+            session.note(
+                f"{node} has the only vote, as in a local quorum. The other nodes vote again when they rejoin."
+            )
+            return
+        # In the Linux style --force was the confirmation, which must not also destroy the data on a mistyped disk.
+        overwrite = session.force and not session.linux
+    session.change(api.cluster.set_quorum(kind or "", size_kb, hold_ms, location, overwrite))
+    if is_new:
+        _await_change(session)
+
+
+def _await_change(session: Session) -> None:
+    """Wait until the new quorum is in effect, so that the next command finds it."""
+    if session.whatif or session.timeout_s == 0 or not session.has_impact:
+        return
+    notes = [*session.client.notes]
+    progress, reason = common.wait_for_outcome(session, "quorum change", (), session.limit_s(CHANGE_S))
+    session.client.notes[:] = notes
+    if progress is not WaitState.DONE:
+        raise CommandFailed(
+            STATUS_PENDING, f"{reason} The change continues; this command has stopped waiting.", "failed"
+        )
 
 
 @change("quorum set-witness")
@@ -132,6 +168,7 @@ def use_witness(session: Session, location: str, credential: str) -> None:
 def renew_log(session: Session) -> Screen:
     """Start a new Raft log, so that a node that has lost its log can rejoin."""
     session.change(api.cluster.renew_log())
+    _await_change(session)
     return common.done("") if session.whatif else changed(session)
 
 

@@ -303,8 +303,8 @@ def other_cluster(block: Superblock) -> Superblock:
         (other_preparation, ["prepared for it and is not in use"]),
         (older_generation, ["its quorum generation 4; the current generation is 5"]),
         (newer_generation, ["its quorum generation 6; this node only knows generation", "Start any other node"]),
-        (other_cluster, ["of cluster 'OTHER'", "clussvc run --forcequorum ", "cluster node force-cleanup"]),
-        (erased, ["no quorum disk was prepared there", "clussvc run --forcequorum "]),
+        (other_cluster, ["of cluster 'OTHER'", "--force-quorum ", "cluster node force-cleanup"]),
+        (erased, ["no quorum disk was prepared there", "--force-quorum "]),
     ],
 )
 def test_another_disk_is_not_taken_for_the_clusters(
@@ -346,7 +346,7 @@ def test_a_damaged_superblock_is_rewritten_only_on_request(disk: MemoryDisk, quo
     damaged = bytes(disk.content)
     assert answers(disk, quorum, repair=False) == ["quorum-damaged"] * 4
     assert damaged == bytes(disk.content)
-    with pytest.raises(ClusterError, match=r"--resetquorumlog.*--forcequorum "):
+    with pytest.raises(ClusterError, match=r"--resetquorumlog.*--force-quorum "):
         check_identity(disk.open(1), quorum, OURS)
 
     assert answers(disk, quorum, repair=True) == [""] * 4

@@ -333,7 +333,7 @@ def test_an_unreadable_marker_is_refused(tmp_path: Path) -> None:
         (replace(THREE, quorum=DISK), "does not prevent another node from owning the disk."),
         (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness directory /mnt/w was not changed"),
         (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 had already evicted NODE1"),
-        (cluster(replace(node(1), voter=True), replace(node(2), voter=True)), "clussvc run --forcequorum NODE2"),
+        (cluster(replace(node(1), voter=True), replace(node(2), voter=True)), "--force-quorum NODE2"),
     ],
 )
 def test_leftovers_elsewhere_are_reported(tmp_path: Path, config: Config | None, says: str) -> None:

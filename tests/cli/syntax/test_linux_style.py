@@ -188,6 +188,7 @@ node stop NODE3
 NEED_MORE = {
     "resource promote APP NODE2": "resource APP /forceleader:NODE2",
     "node evict N": "node N /evict",
+    "node replace N": "node N /replace",
     "node start N": "node N /start",
     "node restart N": "node N /restart",
     "stop --all --force": "/shutdown /yes",

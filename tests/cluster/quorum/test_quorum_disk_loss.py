@@ -7,6 +7,7 @@ mount.
 from __future__ import annotations
 
 import shutil
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -134,8 +135,8 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     first, second = formed.lab.nodes
     for node in (first, second):
         node.run("umount", "--lazy", str(disk))
-    disk.unlink()
-    eventually(lambda: "--forcequorum NODE1" in output(first, "/status"), "the status names the remedy")
+    lost = disk.rename(disk.with_name("lost.disk"))
+    eventually(lambda: "NODE1 --fix-quorum" in output(first, "/status"), "the status names the remedy")
     for node in (first, second):
         node.stop_service()
         node.wait_service_exit()
@@ -144,17 +145,29 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     first.start_service("/fixquorum")
     eventually(lambda: first.cluster("/status").returncode == 0, "the node responds")
     for args in (("/quorum", f"/path:{new}"), ("/quorum:local",)):
-        assert "'clussvc run --forcequorum NODE1'" in output(first, *args)
+        assert "add /yes" in output(first, *args)
     assert not new.exists()
-    first.stop_service()
-    first.wait_service_exit()
+    assert "started with fixquorum" in output(first, "group", "NEVER", "/create")
 
-    first.start_service("/forcequorum:NODE1")
-    eventually(lambda: formed.is_active_member(first), "NODE1 continues alone")
-    formed.command("node", "NODE2", "/confirmdown", on=first)
-    change_quorum(first, "/quorum:disk", f"/path:{new}").check_returncode()
+    repaired = first.cluster(f"/quorum:{new}", "/yes", timeout_s=300)
+    assert "Owner NODE1" in " ".join(repaired.stdout.split()), repaired.stderr
+    lost.rename(disk)
     second.start_service()
     formed.wait_all_up()
     both = "Seen by NODE1 reached Seen by NODE2 reached"
     eventually(lambda: both in output(second, "/quorum"), "both use the new disk")
     assert "AFTER-COPY" in groups(formed, second)
+    assert "new.disk" in output(second, "/quorum")
+
+
+def test_without_systemd_a_special_start_replaces_the_running_service(formed: Cluster) -> None:
+    first, second = formed.lab.nodes
+    second.stop_service()
+    second.wait_service_exit()
+    start = f"CLUSSVC_CONFIG={second.config} CLUSSVC_SOCKET={second.socket} {sys.executable} -m cluster_cli.main"
+
+    shell(second, f"{start} node start NODE2 --no-quorum-logging")
+    assert "has stored entry" in output(second, "node")
+    shell(second, f"{start} node NODE2 /start /wait:60")
+
+    formed.wait_nodes({"NODE1": "Up", "NODE2": "Up"}, on=first)

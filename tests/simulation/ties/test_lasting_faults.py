@@ -110,7 +110,7 @@ def test_the_loser_and_a_waiting_winner_say_so_and_are_not_told_to_force_quorum(
         assert "the witness has decided the tie against this node" in lost
         assert "the witness has decided the tie against this node" in refusal.message
         assert "required votes" not in lost
-        assert "forcequorum" not in waiting + lost + refusal.message
+        assert "force-quorum" not in waiting + lost + refusal.message
 
 
 def test_a_survivor_that_cannot_write_leaves_the_tie_open() -> None:

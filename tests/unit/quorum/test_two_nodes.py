@@ -116,7 +116,7 @@ def test_a_survivor_that_cannot_break_the_tie_is_told_to_force_quorum(config: Co
 
     assert refusal is not None
     assert (refusal.code, refusal.status) == ("no-quorum", 5050)
-    assert refusal.message.endswith("clussvc run --forcequorum NODE1")
+    assert refusal.message.endswith("cluster node start NODE1 --force-quorum NODE1 --force")
 
 
 def test_in_a_tie_confirmdown_is_allowed_and_fence_names_it() -> None:

@@ -18,7 +18,8 @@ from clussvc.model.messages import encodable
 from clussvc.native import crc32c
 
 REJOIN_REMEDY = (
-    "Start it with --resetquorumlog and run 'cluster quorum renew-log' on another node. If that is not possible, "
+    "Start it with 'cluster node start NAME --resetquorumlog' "
+    "and run 'cluster quorum renew-log' on another node. If that is not possible, "
     "evict the node from the cluster ('cluster node evict NAME' on another node), clean it up on its own machine "
     "('cluster node force-cleanup NODE'), and add it again."
 )

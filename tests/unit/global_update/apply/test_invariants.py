@@ -388,7 +388,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(OpenWitness, voters_version=st.integers(3, 7)),
     st.builds(CloseWitness, voters_version=st.integers(3, 7)),
     st.builds(DropVote, node=NODES, voters_version=st.integers(3, 7)),
-    st.builds(EvictNode, node=NODES),
+    st.builds(EvictNode, node=NODES, replace=st.booleans()),
     st.builds(RemoveNode, node=NODES),
     st.builds(NodeUp, node=NODES, incarnation=SMALL, boot=SMALL, attempt=SMALL),
     st.builds(

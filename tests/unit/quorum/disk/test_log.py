@@ -351,7 +351,7 @@ def test_a_damaged_log_is_reset_only_on_request(reservations: bool) -> None:
     world.run(20_000)
     assert all(node.held is None for node in world.nodes.values())
     said = [text for node in world.nodes.values() for code, text in node.problems if code == "quorum-damaged"]
-    assert said and all("--resetquorumlog" in text and "--forcequorum NODE,..." in text for text in said)
+    assert said and all("--resetquorumlog" in text and "--force-quorum NODE,..." in text for text in said)
 
     chosen.crash()
     chosen.start(reset_log=True)
@@ -439,7 +439,7 @@ def test_a_reinitialized_disk_is_not_written_by_nodes_of_the_old_cluster(reserva
     assert len(written) <= 1
     assert world.owner() is None
     for node in world.nodes.values():
-        words = ("reinitialized", "Start any other node", "--forcequorum NODE,...", "cluster node force-cleanup")
+        words = ("reinitialized", "Start any other node", "--force-quorum NODE,...", "cluster node force-cleanup")
         assert all(word in node.problems[-1][1] for word in words)
 
 
@@ -489,7 +489,7 @@ def test_a_node_too_far_behind_to_start_the_log_names_the_remedy(reservations: b
     for node in world.nodes.values():
         code, text = node.problems[-1]
         assert code == "quorum-behind"
-        assert "Start a node that was up when this disk was chosen" in text and "--forcequorum NODE,..." in text
+        assert "Start a node that was up when this disk was chosen" in text and "--force-quorum NODE,..." in text
 
 
 @BOTH

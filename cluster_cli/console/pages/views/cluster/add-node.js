@@ -8,7 +8,7 @@ const VALIDITY = [["10m", "10 minutes"], ["1h", "1 hour"], ["1d", "1 day"], ["7d
 
 const quoted = (word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
-function showJoinCommand({ node, token, valid_s: validS }, addresses) {
+export function showJoinCommand({ node, token, valid_s: validS }, addresses) {
   const words = ["cluster", "join", token, "--node", node, "--address", addresses];
   const line = codeBlock(words.map(quoted).join(" "));
   showDialog(`Join ${node} to the cluster`, () => [

@@ -3,6 +3,7 @@
 import { command, may } from "../../core/api.js";
 import { editPrivateProperties, editProperties } from "../../forms/properties.js";
 import { choice, codeBlock, confirm, field, h, hrefOf, showDialog } from "../../widgets/index.js";
+import { showJoinCommand } from "./add-node.js";
 import { entry } from "./parts.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
@@ -100,6 +101,16 @@ function evict(name) {
   });
 }
 
+function replace({ name, addresses }) {
+  return entry("Replace", "restart", `Replace ${name}`, call(name, "replace"), {
+    intro: "The old machine is evicted for good. A new one joins with a token, and gets the node's name and settings.",
+    typed: name,
+    danger: true,
+    done: "The join token was issued",
+    then: ({ data }) => data?.[0] && showJoinCommand(data[0], addresses.join(",")),
+  });
+}
+
 export const editSite = (name) => editPrivateProperties("node", name, () => [SITE], { extensible: true });
 
 // `node` comes from nodesOf(), `local` is the node that serves the console, and `devices` are all fence devices.
@@ -117,6 +128,7 @@ export function nodeActions(node, local, devices) {
     runs && stop(name, name === local),
     runs && name !== local && devices.some((each) => each.node === name && each.usable) && fenceNow(name),
     node.unreachable && confirmDown(name),
+    ["Down", "Joining"].includes(state) && replace(node),
     state === "Down" && evict(name),
   ];
 }
