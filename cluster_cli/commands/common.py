@@ -67,7 +67,7 @@ def service_program(args: Sequence[str], *, quiet: bool = False, own_code: bool 
     It writes to this terminal unless ``quiet`` is set. CLUSSVC_CONFIG overrides the path of the configuration file.
     With ``own_code``, a quiet failure has the code of the program's error.
     """
-    config = os.environ.get("CLUSSVC_CONFIG")
+    config = None if args[0] == "trial" else os.environ.get("CLUSSVC_CONFIG")  # A trial needs no node.
     import subprocess
 
     finished = subprocess.run(

@@ -6,6 +6,7 @@ first, and counts those that it leaves out. A cause or a next step is shown whol
 
 from __future__ import annotations
 
+import shlex
 import textwrap
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -220,10 +221,25 @@ def _problems(health: Data, paint: Paint, columns: int | None, lines: int) -> li
 
 def problem_lines(problem: Data, now_ms: int, paint: Paint, columns: int | None) -> list[str]:
     """Format a problem: its object, node, age, cause and next step."""
-    cause, step = f": {problem['cause']}" if problem["cause"] else "", problem["next_step"]
+    cause = f": {problem['cause']}" if problem["cause"] else ""
     first, *rest = _wrapped(cell(f"* {_title(problem, now_ms)}{cause}."), columns)
-    steps = _wrapped(f"  Next: {cell(step)}", columns) if step else []
+    steps = _step_lines(problem, columns) if problem["next_step"] else []
     return [paint(first[:1], problem["health"]) + first[1:], *rest, *steps]
+
+
+def _step_lines(problem: Data, columns: int | None) -> list[str]:
+    """Wrap the next step so that its command can be pasted. The first part of a broken one would be another command."""
+    lines = _wrapped(f"  Next: {cell(problem['next_step'])}", columns)
+    action = problem.get("next_action")
+    if not action or columns is None or lines[-1].endswith(cell(action["line"])):
+        return lines
+    lines = [*_wrapped(f"  Next: {cell(action['intro'])}", columns), " "]
+    for word in map(shlex.quote, shlex.split(cell(action["line"]))):
+        if lines[-1].strip() and width(f"{lines[-1]} {word} \\") > columns:
+            lines[-1] += " \\"
+            lines.append("   ")
+        lines[-1] += f" {word}"
+    return lines
 
 
 def _title(problem: Data, now_ms: int) -> str:

@@ -10,6 +10,7 @@ import pytest
 from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Node, eventually
 from tests.cluster.conftest import short_directory, three_nodes
+from tests.suggested import copied, shell_words
 
 
 @pytest.fixture
@@ -40,6 +41,7 @@ def cloned(lab, original, *, same_address):
 
 
 @pytest.mark.parametrize("case", ["same address", "connected later", "other segment"])
+@pytest.mark.covers("node-cloned")
 def test_the_original_stays_and_the_clone_is_reported(cluster, case):
     lab, original = cluster.lab, cluster.lab[1]
     worker = cluster.process(original, WORKER)
@@ -57,6 +59,7 @@ def test_the_original_stays_and_the_clone_is_reported(cluster, case):
         eventually(
             lambda: all("NODE1 has a clone" in node.cluster("status").stdout for node in lab.nodes[1:]), "it is shown"
         )
+        shown = lab[2].cluster("status").stdout
         if case == "other segment":
             eventually(lambda: "another machine is running" in clone.log.read_text(), "its address is refused")
         else:
@@ -67,9 +70,10 @@ def test_the_original_stays_and_the_clone_is_reported(cluster, case):
         eventually(lambda: "second machine" in cluster.command("events", on=lab[2]), "the history has an event")
 
         if case == "connected later":
-            cleanup = clone.run(
-                sys.executable, "-m", "clussvc.service.main", "forcecleanup", "--config", str(clone.config)
-            )
+            line = copied(shown, "cluster node force-cleanup")
+            variables = f"CLUSSVC_CONFIG={clone.config}", f"CLUSSVC_SOCKET={clone.socket}"
+            cleanup = clone.run("env", *variables, sys.executable, "-m", "cluster_cli.main", *shell_words(line)[1:])
+            assert cleanup.returncode == 0, cleanup.stderr
             assert "must not be evicted" in cleanup.stdout + cleanup.stderr
         if case == "same address":
             original.crash()

@@ -27,6 +27,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         yield made
 
 
+@pytest.mark.covers("boot-units", "network-manager")
 def test_the_remedies_remove_the_warnings(machine: Machine) -> None:
     def sh(line: str) -> str:
         done = machine.run("sh", "-ec", f"PATH={PROGRAMS}:$PATH; {line}")

@@ -61,6 +61,7 @@ def test_a_repair_with_fixquorum_stays_in_the_unit(nodes: list[Host]) -> None:
     wait(lambda: re.search(r"Votes held +3", first.sh("cluster quorum show")), "all nodes vote")
 
 
+@pytest.mark.covers("service-outside-unit")
 def test_a_service_outside_its_unit_is_reported(nodes: list[Host]) -> None:
     host = nodes[2]
     host.sh("systemctl stop clussvc; systemd-run --unit=by-hand /usr/bin/clussvc run")

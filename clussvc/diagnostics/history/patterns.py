@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -22,7 +23,7 @@ TOGETHER_MS: Final = 2_000
 KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     CLUSTER_OUTAGE: (1, "was down completely", "'cluster explain NODE --last' shows what happened to each node."),
     NODE_OUTAGE: (1, "stopped without a shutdown", "Check its power supply, and its system log of that time."),
-    "node.down": (3, "is lost repeatedly", "'cluster explain NODE' shows whether it crashes or is cut off."),
+    "node.down": (3, "is lost repeatedly", "See whether it crashes or is cut off: cluster explain {name}"),
     "node.releasing": (
         2,
         "loses its lease while running",
@@ -35,11 +36,11 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     "group.failover_wanted": (
         3,
         "fails on every node it moves to",
-        "'cluster explain GROUP' shows the cause on each node. If they are the same, check data, settings and DNS.",
+        "If the cause is the same on each node, check data, settings and DNS. See the causes: cluster explain {name}",
     ),
-    "resource.failed": (3, "fails repeatedly", "'cluster explain GROUP --last' lists the preceding changes."),
+    "resource.failed": (3, "fails repeatedly", "See the preceding changes: cluster explain {name} --last"),
     "monitor.died": (1, "lost a resource monitor", "Set SeparateMonitor=1 on the resource that was being called."),
-    "fence.self": (1, "self-fenced", "Test how long its resources take to stop: cluster type check TYPE"),
+    "fence.self": (1, "self-fenced", "Test how long its resources take to stop: cluster type check TYPE VALUE"),
     "service.dies": (1, "had a service abort", "Fix the reported problem, or file a bug with: cluster log bundle"),
     "database.retry": (1, "could not write to its disk", "Free space in its data directory, or replace the disk."),
     "witness.lost": (1, "does not always reach the witness", "Check its server, and the network path to it."),
@@ -50,7 +51,7 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     FARM_HEALTH: (1, "accepted no clients", "'cluster nlb status' shows the state of each host."),
     "hook.failed": (1, "could not send event notifications", "Correct the cluster property named in the message."),
 }
-"""By event name: the minimum number of occurrences, the symptom, and the remedy."""
+"""By event name: the minimum number of occurrences, the symptom, and the remedy, in which {name} is the object."""
 PROBLEM_CODES: Final = {
     **dict.fromkeys(("node.down", "node.up", NODE_OUTAGE), "node-down"),
     **dict.fromkeys(("node.stopping", "node.stopped"), "node-stopped"),
@@ -126,7 +127,9 @@ def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Itera
             level = Level.FAIL if name == CLUSTER_OUTAGE else Level.WARNING
             summary = f"{subject} {symptom} ({often} {format_time(last_ms)})"
             about = Subject("history", kinds.get(name, "node"), subject, node=node)
-            problem = about.result(level, PROBLEM_CODES[name], summary, remedy, cause=words)
+            problem = about.result(
+                level, PROBLEM_CODES[name], summary, remedy.format(name=shlex.quote(subject)), cause=words
+            )
             yield replace(problem, since_ms=min(times)[0], count=len(times))
     lost = sorted(each for (name, _), times in occurrences.items() if name == "node.releasing" for each in times)
     together = [(a, b) for a, b in pairwise(lost) if b[0] - a[0] < TOGETHER_MS and a[1] != b[1]]

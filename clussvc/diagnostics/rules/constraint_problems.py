@@ -9,6 +9,7 @@ from clussvc.constraints.availability import Availability, availability, may_be_
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
+from clussvc.diagnostics.rules.start_advice import start_advice
 from clussvc.diagnostics.rules.subjects import of_group, of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.reporting.waits import wait_of
@@ -41,11 +42,11 @@ def _step_to_start(config: Config, group: Group) -> str:
         if not any(each.enabled for each in config.resources_of(provider.id)):
             return f"{provider.name} has no enabled resource. Add or enable one, or remove the dependency."
         if best is Availability.OFFLINE:
-            return advice("It starts by itself after:", "group start", group=provider.name)
+            return start_advice("It starts by itself after:", config, provider)
         if best is not Availability.ONLINE:
             return advice(f"It starts by itself once {provider.name} is online. See:", "explain", name=provider.name)
     if group.wait is StartWait.PINNED:
-        return advice("To let it start on any node:", "group start", group=group.name)
+        return start_advice("To let it start on any node:", config, group)
     room = " Start another node, stop a group, or change Limits, Uses or Priority." if group.uses else ""
     return advice(f"It starts by itself once a node qualifies.{room} See:", "explain", name=group.name)
 

@@ -13,6 +13,7 @@ from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
 from clussvc.diagnostics.rules.replication import stale_replicas
+from clussvc.diagnostics.rules.start_advice import after_resume, start_advice
 from clussvc.diagnostics.rules.subjects import of_group, of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, about_resource, listed_name
 from clussvc.diagnostics.status.suspended import describe_suspension
@@ -105,8 +106,8 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
             summary=f"{name} has failed on {config.node_name(group.owned)} in maintenance mode",
             cause=root_cause(resource.warnings[IGNORED_FAILURE]),
             count=1,
-            next_step=advice(
-                "It is not restarted until maintenance mode ends. To restart it now:", "group start", group=group.name
+            next_step=start_advice(
+                "It is not restarted until maintenance mode ends. To restart it now:", config, group
             ),
         )
         return
@@ -122,7 +123,7 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
         elif check_policy.is_check(config, resource) and not group.halted:
             step = f"Fix the cause on {node}. The check then recovers by itself."
         else:
-            step = _step_while_failing(config, group, resource, node)
+            step = _step_while_failing(config, group, resource, record.node)
         cause = naming_node(root_cause(record.detail), node)
         if suspect is not None and record is records[-1] and operation != "stop":
             cause += f". It has not started successfully since {suspect.clause}"
@@ -141,7 +142,8 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
         )
 
 
-def _step_while_failing(config: Config, group: Group, resource: Resource, node: str) -> str:
+def _step_while_failing(config: Config, group: Group, resource: Resource, failed_on: NodeId) -> str:
+    node = config.node_name(failed_on)
     name = config.resources[resource.instance_of].name if resource.instance_of is not None else resource.name
     is_restarting = resource.state is ResourceState.ONLINE_PENDING or is_crash_loop(resource.detail)
     if is_restarting and not group.halted:
@@ -150,7 +152,7 @@ def _step_while_failing(config: Config, group: Group, resource: Resource, node: 
     info = find_type(config, resource.type)
     if info is not None and info.property_named(LIVENESS_CHECK):
         intro = f"See its output with: {command('logs', name)}. {intro}"
-    return advice(intro, "group start", group=group.name)
+    return start_advice(intro, config, group, failed_on)
 
 
 def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
@@ -219,7 +221,7 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     name, owner = group.name, "" if group.owned is None else config.node_name(group.owned)
     since_ms = min((each.since_ms for each in down if each.since_ms), default=0)
     problem = partial(of_group(config, group), since_ms=since_ms)
-    wait = advice("Wait, or follow its progress:", "events list", {"object": name})
+    wait = advice("Wait, or follow its progress:", "events list", {"object": listed_name(config, group)})
     if any(each.state is ResourceState.UNKNOWN for each in down):
         return _state_unknown(snapshot, group, owner)
     if group.owned is not None and (peer := snapshot.view.peers.get(group.owned)) and peer.released:
@@ -244,14 +246,15 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
         health = Health.FAILED if unplanned else Health.UNKNOWN
         return problem(code="group-moving", health=health, summary=f"{name} is moving", cause=cause, next_step=wait)
     if group.halted:
-        summary, step = f"{name} is kept offline", advice("Fix the cause, then run:", "group start", group=name)
+        summary, step = f"{name} is kept offline", start_advice("Fix the cause, then run:", config, group)
         cause = "it failed over too often"
         return problem(code="group-halted", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     unwanted = {each.id: each.name for each in resources if not each.persistent_state}
     ordered = (with_implied(config, resource) for resource in down)
     if stuck := next((each for each in ordered if is_blocked_by(each, unwanted)), None):
         needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
-        summary, step = f"{stuck.name} cannot start", advice("To start both:", "resource start", resource=stuck.name)
+        summary = f"{stuck.name} cannot start"
+        step = advice(after_resume("To start both:", config, group.owned), "resource start", resource=stuck.name)
         cause = f"it depends on {needed}, which is set to offline"
         return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     busy = [each for each in resources if each.state.pending] or down
@@ -494,14 +497,16 @@ def _is_standby(snapshot: Snapshot, node: Node, resource: Resource) -> bool:
     has_failed = any(failure.node == node.id and not failure.recovered for failure in resource.failures)
     is_owner = snapshot.config.groups[resource.group].owned == node.id
     is_reported = has_failed or is_type_missing(snapshot.config, node.id, resource)
-    return is_current(snapshot.view) and node.up and resource.persistent_state and not (is_owner or is_reported)
+    may_own = resource.possible_owners is None or node.id in resource.possible_owners
+    is_wanted_there = node.up and may_own and resource.persistent_state
+    return is_current(snapshot.view) and is_wanted_there and not (is_owner or is_reported)
 
 
 def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequence[str]) -> Problem:
     config = snapshot.config
     name = config.resources[resource.instance_of or resource.id].name
     removal = command("resource", "remove-owner", name, node.name)
-    intro = f"Fix that on {node.name}, or remove it from the possible owners with '{removal}'. Then check with:"
+    intro = f"Fix that on {node.name}, or remove it from the possible owners: {removal}. Then check with:"
     step = advice(intro, "validate", group=listed_name(config, config.groups[resource.group]))
     if any(map(is_subnet_missing, reasons)):
         step = snapshot.probes.subnet_remedies.get(name, step)

@@ -59,7 +59,7 @@ def clone_problems(snapshot: Snapshot) -> Iterator[Problem]:
             summary=f"{name} has a clone",
             cause=describe_clone(name, mac),
             next_step="Power the clone off. To reuse it, give it another IP address and run "
-            "'cluster node force-cleanup NODE' on it.",
+            f"'cluster node force-cleanup {name} --force' on it while its service is stopped.",
         )
 
 

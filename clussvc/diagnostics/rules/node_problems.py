@@ -241,7 +241,10 @@ def quorum_device_problems(snapshot: Snapshot) -> Iterator[Problem]:
         repair = "Let it reach the witness"
         if not is_store_url(config.witness.path):
             repair = "Give it the same storage under that name as the other nodes"
-        step = advice(f"{repair}, or choose another with 'cluster quorum set'. Then run:", "validate")
+        choice = (
+            "cluster quorum set disk --path PATH" if config.quorum.on_disk else "cluster quorum set-witness LOCATION"
+        )
+        step = advice(f"{repair}, or choose another with '{choice}'. Then run:", "validate")
         if is_credential_rejected(trouble):
             step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
         yield of_node(node.name)(

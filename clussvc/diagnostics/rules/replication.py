@@ -14,6 +14,7 @@ from clussvc.compat.replica_status import is_disconnected, lowered_settings, set
 from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
+from clussvc.diagnostics.rules.start_advice import start_advice
 from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
@@ -369,11 +370,11 @@ def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> s
     if not replica.node.up:
         return f"Start {node}. Its replica then catches up by itself."
     if resource is not None and replica.role != REPLICA:
-        group = config.groups[resource.group].name
+        group = config.groups[resource.group]
         if not resource.persistent_state:
-            return advice(f"Start the replica on {node}:", "group start", group=group)
+            return start_advice(f"Start the replica on {node}:", config, group)
         if _failure(resource):
-            return advice(f"Fix the cause on {node}, then run:", "group start", group=group)
+            return start_advice(f"Fix the cause on {node}, then run:", config, group)
     if resource is None or replica.role != REPLICA:
         return advice(f"See what the replica on {node} is waiting for:", "explain", name=service.group.name)
     if problem := _stopped_by(situation, service):

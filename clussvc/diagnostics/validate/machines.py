@@ -54,7 +54,8 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     for node in config.nodes.values():
         if node.up and (reason := answers.get(node.name, {}).get("silent")):
             system = Subject("system", "node", node.name)
-            yield system.failure("node-silent", node.name, f"cluster explain {node.name}", cause=reason)
+            remedy = f"Check its load, its service log and TCP port {node.port}, and validate again."
+            yield system.failure("node-silent", node.name, remedy, cause=reason)
     for name, facts in reachable.items():
         yield from machine_findings(name, facts, config.timing)
         system, storage = Subject("system", "node", name), Subject("storage", "node", name)

@@ -15,6 +15,7 @@ from clussvc.model.config import Config
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.settings import Timing
 from clussvc.model.sites import SITES_LEVEL, nodes_in_site, site_names, site_of
+from clussvc.model.suggestions import advice
 from clussvc.quorum.witness import LEASE_SHARE, SILENT_HEARTBEATS
 
 CONSEQUENCES_MAX = 10
@@ -26,7 +27,8 @@ def fencing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     for name, facts in reachable.items():
         for device, reason in facts["mute_devices"].items():
             subject, summary = Subject("fencing", "fence", device, node=name), f"{name} cannot use {device}"
-            yield subject.failure("fence-device-silent", summary, f"cluster fence get {device}", cause=reason)
+            remedy = advice(f"Correct the device or the path to it, then run on {name}:", "fence test", device=device)
+            yield subject.failure("fence-device-silent", summary, remedy, cause=reason)
     for node in config.nodes.values():
         for device in disabled_devices(config, node.id):
             level, text = Level.WARNING, f"Fence device {device.name} is disabled, so {node.name} cannot be fenced"
@@ -72,10 +74,10 @@ def quorum_findings(config: Config, probes: Probes) -> Iterator[Problem]:
             yield cluster.passed("not-checked", text)  # Only the owner can open a quorum of a third-party type.
         else:
             yield cluster.warning("not-checked", text, "Validate again when every node is up and runs this release.")
-    remedy = "Choose a closer witness, or a longer lease with 'cluster config set TimingProfile=PROFILE'."
     for name, reply in probes.witness_trials.items():
         if trouble := reply.get("trouble"):
             text = f"A trial decision failed on {name}"
+            remedy = f"Let {name} write to the witness, and validate again."
             yield Subject("quorum", "node", name).warning("witness-trial-failed", text, remedy, cause=trouble)
     times_ms = {name: reply["response_ms"] for name, reply in probes.witness_trials.items() if "response_ms" in reply}
     if not times_ms:
@@ -88,6 +90,7 @@ def quorum_findings(config: Config, probes: Probes) -> Iterator[Problem]:
     if times_ms[slowest] <= allowed_ms:
         yield cluster.passed("witness-time", text)
     else:
+        remedy = "Choose a closer witness, or a longer lease with 'cluster config set TimingProfile=PROFILE'."
         yield cluster.warning("witness-time", f"{text}, so the surviving node's groups would be interrupted", remedy)
 
 

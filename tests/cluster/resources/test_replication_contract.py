@@ -13,6 +13,7 @@ from tests.cluster.conftest import short_directory
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.resources.test_promoted_agents import must
 from tests.cluster.timing import LONG_LEASE
+from tests.suggested import copied, shell_words
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.suite("cluster"), pytest.mark.safety]
@@ -111,6 +112,25 @@ def test_the_durability_mode_changes_without_a_restart(journal):
         assert title in shown and "not yet" not in shown
     assert "does not support --any" in journal.run("replica", "durability", "JOURNAL", "--any", "2", status=1)
     journal.run("replica", "durability", "JOURNAL", "--no-strict", "--force")
+
+
+@pytest.mark.covers("commits-blocked")
+def test_the_suggested_command_ends_blocked_commits(journal):
+    def steps():
+        problems = json.loads(journal.lab[1].cluster("status", "--output", "json").stdout)["problems"]
+        return [problem["next_step"] for problem in problems if problem["code"] == "commits-blocked"]
+
+    primary, *replicas = journal.settle()
+    journal.run("replica", "durability", "JOURNAL", "--strict")
+    for replica in replicas:
+        journal.run("group", "stop", "REPLICAS", "--node", replica.name, "--force")
+    wait_until(steps, "commits are blocked", limit_s=40)
+
+    journal.run(*shell_words(copied(steps()[0], "cluster "))[1:])
+
+    assert not steps()
+    journal.write(primary)
+    journal.run("group", "start", "REPLICAS")
 
 
 def test_a_rebuild_keeps_the_old_data_until_they_are_discarded(journal):

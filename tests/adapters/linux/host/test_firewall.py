@@ -82,6 +82,7 @@ for setup in json.load(sys.stdin):
 
 
 @pytest.mark.skipif(os.geteuid() or not all(map(shutil.which, ("nft", "iptables-nft"))), reason="needs root and nft")
+@pytest.mark.covers("firewall")
 def test_a_port_is_reported_exactly_if_the_kernel_drops_it_and_the_remedy_opens_it():
     setups = [f"nft '{each}'" for each in NFTABLES]
     setups += [" && ".join(f"iptables {rule}" for rule in each.split("; ")) for each in IPTABLES]

@@ -65,6 +65,7 @@ def test_automatic_restarts(tmp_path, files, expected):
     assert text.startswith(expected) if expected else not text
 
 
+@pytest.mark.covers("automatic-restart")
 def test_the_needrestart_remedy_also_exempts_the_units_of_resources(tmp_path):
     host = machine(tmp_path, NEEDRESTART | {LOCAL: ""})
     needs, units = Needs(units={"my-db@a.service": "DB"}), {"my-db@a.service": Unit(name="my-db@a.service")}

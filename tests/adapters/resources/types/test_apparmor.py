@@ -150,6 +150,7 @@ def allow(site, run_directory, server, **values):
     return list(found)
 
 
+@pytest.mark.covers("confinement")
 def test_samba_under_profiles_that_debian_only_logs_but_suse_enforces(site, run_directory):
     names = ["usr.sbin.smbd", "samba-dcerpcd", "samba-rpcd", "samba-rpcd-classic"]
     for file in (PROFILES / name for name in names):

@@ -1,0 +1,1 @@
+"""The next steps of problems work: each case creates a problem, and runs the command that it suggests."""

@@ -1,0 +1,142 @@
+"""The next steps for load-balanced clusters."""
+
+from __future__ import annotations
+
+import pytest
+
+from clussvc.nlb import host_warnings
+from tests.cli.fake_nlb_host import BALANCING
+from tests.cli.next_steps.user import APP, covers
+
+HOST = f"{APP}#2"
+UNFIXED = pytest.mark.xfail(reason="the suggested command cannot be pasted")
+
+
+@pytest.fixture
+def user(user):
+    """The user of a farm on n1 and n2."""
+    rules = "--rule 'All 80 TCP Multiple Single' --rule 'All 443 TCP Multiple Single'"
+    user.run(f"cluster nlb create {{app}} --address 10.0.0.200/24 --hosts n1,n2 {rules}", "cluster group start {app}")
+    user.access.balancer = BALANCING["converged"]
+    user.view = "cluster nlb status {app}"
+    return user
+
+
+@covers("nlb-host-stopped")
+@pytest.mark.parametrize("verb", ["stop", "drainstop", pytest.param("suspend", marks=UNFIXED)])
+def test_a_stopped_host(user, verb):
+    user.run(f"nlb {verb} {{app}}:n2")
+    if verb == "suspend":
+        user.paste(user.suggestion("nlb-host-stopped", "nlb resume"))
+    user.fix("nlb-host-stopped")
+
+
+@covers("nlb-serves-nobody")
+def test_all_hosts_stopped(user):
+    user.run("nlb stop {app}")
+    user.fix("nlb-serves-nobody")
+
+
+@covers("nlb-rule-stopped", "nlb-rule-unserved")
+def test_a_disabled_rule(user):
+    user.run("nlb disable 443 {app}")
+    user.inspect("nlb-rule-unserved", "is disabled on n2")
+    user.fix("nlb-rule-stopped", "nlb ", node="n2")
+
+
+@covers("nlb-host-offline")
+@pytest.mark.parametrize("line", ["cluster group stop {app} --node n2", "cluster node drain n2"])
+def test_an_offline_host(user, line):
+    user.run(line)
+    user.fix("nlb-host-offline")
+
+
+@covers("nlb-host-failed")
+def test_a_failed_host(user):
+    user.run("cluster resource set {app} RestartThreshold=0")
+    user.break_on("n1", "n2", name=HOST)
+    user.world.fail_resource(HOST)
+    user.wait(8_000)
+    user.break_on(name=HOST)
+    user.fix("nlb-host-failed")
+
+
+@covers("nlb-host-pending")
+def test_a_starting_host(user):
+    user.world.behaviour.start_ms = (9_000, 9_000)
+    user.world.fail_resource(HOST)
+    user.wait()
+    user.inspect("nlb-host-pending", "its process ended")
+
+
+@covers("nlb-host-down")
+def test_a_crashed_host(user):
+    user.world.crash("n2")
+    user.wait()
+    user.inspect("nlb-host-down", "no heartbeat")
+
+
+@covers("nlb-not-converged")
+def test_a_host_that_does_not_converge(user):
+    user.access.balancer = BALANCING["converging"]
+    user.access.warn(HOST, host_warnings.CONVERGENCE, "It does not converge.")
+    user.inspect("nlb-not-converged", "another number of port rules")
+
+
+@covers("nlb-settings-differ")
+def test_a_host_with_other_settings(user):
+    user.access.warn(HOST, host_warnings.SETTINGS, "It runs with other settings.")
+    user.fix("nlb-settings-differ")
+
+
+@covers("nlb-team-incomplete")
+def test_a_stopped_member_of_a_team(user):
+    user.run(
+        "cluster nlb create {other} --group {app} --address 10.2.0.200/24 --hosts n1,n2",
+        "cluster resource set {app} TeamID=wall Master=1",
+        "cluster resource set {other} TeamID=wall ReverseHash=1",
+        "cluster group start {app}",
+        "nlb stop {other}:n2",
+    )
+    user.fix("nlb-team-incomplete")
+
+
+@covers("nlb-server-offline")
+def test_a_rule_whose_server_is_offline(user):
+    user.create(group="{other}", resource="Web", start=False)
+    user.run("cluster nlb add-rule {app} 'All 8080 TCP Multiple Single resource=Web'")
+    user.inspect("nlb-server-offline", "offline")
+
+
+@covers("nlb-unknown")
+def test_a_node_without_quorum(user):
+    user.access.here = "n3"
+    user.world.partition({"n1", "n2"}, {"n3"})
+    user.wait()
+    line = user.suggestion("nlb-unknown", "cluster ")
+    user.access.here = "n1"
+    assert "serves on 2 of 2 hosts" in user.paste(line)
+
+
+@covers("nlb-host-silent")
+def test_a_silent_host(user):
+    user.view = "cluster validate {app}"
+    user.access.balancer = {}
+    user.inspect("nlb-host-silent", "not online on", "nlb ")
+
+
+@covers("nlb-hosts-mismatch")
+@pytest.mark.parametrize("line", ["add-owner {app} n3", "remove-owner {app} n2 --force"])
+@UNFIXED
+def test_hosts_that_are_not_the_possible_owners(user, line):
+    user.view = "cluster validate {app}"
+    user.run(f"cluster resource {line}")
+    user.fix("nlb-hosts-mismatch")
+
+
+def test_nlb_diagnose_suggests_the_same_command(user):
+    user.run("nlb stop {app}:n2")
+    line = user.suggestion("nlb-host-stopped", "cluster ")
+    assert line in user.run("nlb diagnose {app}", exits=None)
+    user.paste(line)
+    assert line not in user.run("nlb diagnose {app}", exits=None)
