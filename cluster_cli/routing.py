@@ -2,8 +2,8 @@
 
 A line that the cluster.exe grammar accepts keeps that meaning, whatever its objects are called. If it fails because it
 took a command's word for the name of an object or a cluster that does not exist, as ``group list`` does, it is run as
-that command. Only ``--help`` and ``--``, which cluster.exe does not have, select a command at once. ``mirror list``
-always lists, because no release has given it another meaning.
+that command. So it is if the cluster cannot be asked. Only ``--help`` and ``--``, which cluster.exe does not have,
+select a command at once. ``mirror list`` always lists, because no release has given it another meaning.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, parse
 
 _WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
 """Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""
+_CANNOT_ASK: Final = ("service-not-running", "access-denied", "cannot-connect")
+"""Failures that leave open whether an object or a cluster is named like a command."""
 
 
 def is_linux_style(args: Sequence[str]) -> bool:
@@ -60,6 +62,14 @@ def _is_accepted(words: Sequence[str]) -> bool:
     except SyntaxProblem:
         return False
     return True
+
+
+def _takes_command_for_name(words: Sequence[str]) -> bool:
+    """Return whether the grammar reads a word of a Linux-style command as the name of a cluster or an object."""
+    from cluster_cli.verbs import program
+
+    line = parse(words)
+    return any(name in program.split(words).path for name in (line.cluster, *line.args[:1]))
 
 
 def run_linux_style(args: Sequence[str]) -> int:
@@ -107,6 +117,7 @@ def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str]
 
     accepted = _is_accepted(words)
     misread = accepted and (report.code == "unknown-cluster" or mistakes.names_missing_object(words, report.code))
+    misread = misread or (accepted and report.code in _CANNOT_ASK and _takes_command_for_name(words))
     if words and words[0] == "help" and (misread or not accepted):
         return run_linux_style([*words[1:], "--help"])
     if misread and program.is_valid(words):

@@ -128,6 +128,7 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.resources.types.manifests",
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",
+    "clussvc.linux.net.freebind",
     "clussvc.linux.files",
     "clussvc.linux.process.own_sources",
     "clussvc.linux.syscalls",

@@ -37,6 +37,8 @@ MAY_NAME_TYPES = (
     "clussvc.admin.handlers.nlb",
     "clussvc.global_update.apply.farm_events",
     "cluster_cli.nlb",
+    # The cluster's own address and name are resources of fixed types, as in MSCS.
+    "clussvc.model.resources.cluster_address",
     # The public interface offers Leadership as a base class.
     "clussvc.plugin.replication",
 )

@@ -7,9 +7,10 @@ It is used by the command line and by programs::
             print(group["name"], group["state"])
         cluster.change("Group", "move", "SQL", "NODE2")
 
-A target is ``None`` or ``.`` (the local Unix socket), ``HOST:PORT``, or the name of a cluster that has a certificate
-directory. That is ``$CLUSSVC_CERTS`` or ``~/.config/clussvc/NAME/``, and holds ``certificate.pem``, ``key.pem``,
-``ca.pem`` and ``addresses`` (one HOST:PORT per line), as written by ``cluster admincert``.
+A target is ``None`` or ``.`` (the local Unix socket), an address or host name with an optional ``:PORT``, or the name
+of a cluster that has a certificate directory. That is ``$CLUSSVC_CERTS`` or ``~/.config/clussvc/NAME/``, and holds
+``certificate.pem``, ``key.pem``, ``ca.pem`` and ``addresses`` (one HOST:PORT per line), as written by
+``cluster admincert``.
 
 Importing this module is cheap; Pyro5 and TLS are loaded with the first connection.
 """
@@ -17,6 +18,7 @@ Importing this module is cheap; Pyro5 and TLS are loaded with the first connecti
 from __future__ import annotations
 
 import contextlib
+import errno
 import functools
 import os
 import re
@@ -24,13 +26,25 @@ import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, cast, overload
+from typing import TYPE_CHECKING, Any, NamedTuple, cast, overload
 
+from clussvc import api
 from clussvc.admin import chunking
+from clussvc.admin.endpoints import CERTIFICATE_FILES as CERTIFICATE_FILES
+from clussvc.admin.endpoints import (
+    RECONNECT_PAUSE_S,
+    RECONNECT_S,
+    TRANSIENT,
+    Endpoint,
+    TlsEndpoint,
+    UnixEndpoint,
+    first_to_answer,
+)
+from clussvc.admin.endpoints import UNREACHABLE as UNREACHABLE
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
-from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX
+from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, POLL_WAIT_MS_MAX
 from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
-from clussvc.api.requests import WORDS, Change, Query, R, Start, declaration_of
+from clussvc.api.requests import WORDS, Change, Query, QueryType, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError
@@ -41,12 +55,14 @@ from clussvc.model.user_input.text import read_text
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from clussvc.admin.node_watch import NodeWatch
     from clussvc.api.results.history import EventRow
     from clussvc.api.results.operations import OperationRow
 
-CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
-"""Timeout of one call. It exceeds the service's longest wait (30 s)."""
+"""Timeout of one call, beyond the time for which it asks the service to wait."""
+HEAD_START_S = 1.0
+"""If a node has not accepted a connection within this time, the next one is tried as well."""
 ATTEMPTS_MAX = 3
 """How many times a change with an unknown outcome is sent, always with the same request id."""
 
@@ -59,13 +75,10 @@ WAIT_S_MAX = 25.0
 WAIT_PAUSE_S = 0.05
 """A wait is a series of long polls of at most WAIT_S_MAX each, with this pause between them."""
 
-UNREACHABLE = ("service-not-running", "cannot-connect")
-"""Error codes which guarantee that the request was not sent."""
+_ENDS_SERVICE = ("node stop", "node evict", "cluster stop")
+"""Operations after which the answering service may be gone for good."""
 UNDECIDED = ("no-quorum",)
 """Refusal codes that say nothing about an earlier attempt of the same change, which may have taken effect."""
-
-CERTIFICATE_FILES = {"certificate": "certificate.pem", "key": "key.pem", "ca": "ca.pem", "addresses": "addresses"}
-"""File names in a certificate directory, by the keys of ``Cluster.make_admin_certificate``."""
 
 
 class CommandRefused(Exception):
@@ -110,29 +123,64 @@ def connect(
 ) -> ClusterClient:
     """Connect to the cluster that the target names, and return a client.
 
-    A call that gets no answer within ``call_timeout_s`` counts as a lost connection. Lower it from the default of 60 s
-    to try another node sooner. ``plain`` avoids loading Pyro5 for a local connection, which makes a short program start
-    faster (:mod:`clussvc.admin.transport`).
+    A call that gets no answer within ``call_timeout_s``, plus its own ``wait_ms``, counts as a lost connection. With
+    the cluster's name or address as the target, queries leave a failed node within seconds, whatever the timeout.
+    ``plain`` avoids loading Pyro5 for a local connection, which makes a short program start faster.
 
     Raises ClusterError: ``service-not-running``, ``access-denied``, ``unknown-cluster``, ``no-certificate``,
     ``cannot-connect``.
     """
-    local = _UnixEndpoint(socket_path or default_socket(), PlainChannel if plain else ProxyChannel)
+    local = UnixEndpoint(socket_path or default_socket(), PlainChannel if plain else ProxyChannel)
     if target in (None, "", "."):
         return ClusterClient([local], call_timeout_s)
     assert target is not None
     host, colon, port = target.rpartition(":")
-    if colon and port.isdecimal():
-        return ClusterClient([_TlsEndpoint(host.strip("[]"), int(port), _only_certificate_directory())], call_timeout_s)
+    # An IPv6 address needs no brackets before a port, so its last group counts as one if it can be.
+    is_last_group = _is_address(target) and (len(port) < 4 or not _is_address(host))
+    if colon and port.isdecimal() and not is_last_group:
+        return _connect_to_host(host, int(port), call_timeout_s)
+    if _is_address(target) and os.environ.get("CLUSSVC_CERTS"):
+        return _connect_to_host(target, DEFAULT_PORT, call_timeout_s)
     directory = certificate_folder(target)
     addresses = directory / CERTIFICATE_FILES["addresses"]
     if addresses.is_file():
-        client = ClusterClient([_TlsEndpoint(*each, directory) for each in _read_endpoints(addresses)], call_timeout_s)
+        client = ClusterClient([TlsEndpoint(*each, directory) for each in _read_endpoints(addresses)], call_timeout_s)
         if os.environ.get("CLUSSVC_CERTS"):
             # A directory that was found by the cluster's name needs no such check.
             _require_name(client, target, directory)
         return client
-    return _local_by_name(target, local, directory, call_timeout_s)
+    try:
+        return _local_by_name(target, local, directory, call_timeout_s)
+    except ClusterError as problem:
+        if problem.code not in ("unknown-cluster", "access-denied") or not _is_host(target):
+            raise
+    return _connect_to_host(target, DEFAULT_PORT, call_timeout_s)
+
+
+def _connect_to_host(host: str, port: int, call_timeout_s: float) -> ClusterClient:
+    host = host.strip("[]")
+    return ClusterClient([TlsEndpoint(host, port, _certificate_directory_for(host))], call_timeout_s)
+
+
+def _is_address(text: str) -> bool:
+    try:
+        socket.inet_pton(socket.AF_INET6 if ":" in text else socket.AF_INET, text.strip("[]"))
+    except (OSError, ValueError):
+        return False
+    return True
+
+
+def _is_host(target: str) -> bool:
+    """Return whether a target is an address or a host name. A mistyped command must not cause a DNS query."""
+    if _is_address(target):
+        return True
+    if not any("." in target or _is_directory_for(directory, target) for directory in _certificate_directories()):
+        return False
+    try:
+        socket.getaddrinfo(target, DEFAULT_PORT)
+    except (OSError, ValueError):
+        return False
+    return True
 
 
 def _read_endpoints(path: Path) -> list[tuple[str, int]]:
@@ -161,7 +209,7 @@ def listed_target(line: str) -> str:
 
 def _require_name(client: ClusterClient, name: str, directory: Path) -> None:
     known = str(client.call("Cluster", "version")["cluster"])
-    if known.casefold() != name.casefold():
+    if known.casefold() != name.casefold() and not client._has_host(name):
         client.close()
         raise ClusterError(
             "unknown-cluster",
@@ -169,7 +217,7 @@ def _require_name(client: ClusterClient, name: str, directory: Path) -> None:
         )
 
 
-def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout_s: float) -> ClusterClient:
+def _local_by_name(name: str, here: UnixEndpoint, directory: Path, call_timeout_s: float) -> ClusterClient:
     local = "the local cluster service is not running"
     try:
         client = ClusterClient([here], call_timeout_s)
@@ -178,7 +226,7 @@ def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout
             raise
     else:
         known = str(client.call("Cluster", "version")["cluster"])
-        if known.casefold() == name.casefold():
+        if known.casefold() == name.casefold() or client._has_host(name):
             return client
         client.close()
         local = f"this machine belongs to cluster {known!r}"
@@ -195,14 +243,31 @@ def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout
     )
 
 
-def _only_certificate_directory() -> Path:
-    """Return the certificate directory to use for a bare HOST:PORT."""
+def _certificate_directories() -> list[Path]:
     if os.environ.get("CLUSSVC_CERTS"):
-        return certificate_folder("")
+        return [certificate_folder("")]
+    try:
+        return sorted(path for path in certificate_folder("x").parent.iterdir() if path.is_dir())
+    except OSError:
+        return []
+
+
+def _is_directory_for(directory: Path, host: str) -> bool:
+    """Return whether a certificate directory is named like the host, or lists it."""
+    if directory.name.casefold() == host.partition(".")[0].casefold():
+        return True
+    with contextlib.suppress(ClusterError):
+        return any(listed == host for listed, _ in _read_endpoints(directory / CERTIFICATE_FILES["addresses"]))
+    return False
+
+
+def _certificate_directory_for(host: str) -> Path:
+    """Return the only certificate directory, or the only one for that host."""
+    found = _certificate_directories()
+    matching = [directory for directory in found if _is_directory_for(directory, host)] or found
+    if len(matching) == 1:
+        return matching[0]
     base = certificate_folder("x").parent
-    found = sorted(path for path in base.iterdir() if path.is_dir()) if base.is_dir() else []
-    if len(found) == 1:
-        return found[0]
     how_many = "no" if not found else f"{len(found)}"
     raise ClusterError(
         "no-certificate",
@@ -211,113 +276,66 @@ def _only_certificate_directory() -> Path:
     )
 
 
-class _UnixEndpoint:
-    """The Unix socket of the local service."""
-
-    def __init__(self, path: str, line: Callable[[str, socket.socket], RpcChannel] = ProxyChannel) -> None:
-        self.path = path
-        self.line = line
-
-    def open(self) -> socket.socket:
-        """Connect. Raises ClusterError."""
-        connected = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        connected.settimeout(CONNECT_TIMEOUT_S)
-        try:
-            connected.connect(self.path)
-        except PermissionError as problem:
-            connected.close()
-            raise ClusterError(
-                "access-denied",
-                f"Permission denied for {self.path}. Run the command as root or as a member of the group clussvc.",
-            ) from problem
-        except OSError as problem:
-            connected.close()
-            raise ClusterError(
-                "service-not-running",
-                f"The local cluster service does not answer at {self.path} ({problem.strerror or problem}). Start it "
-                "with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to another "
-                "machine. If this machine is not a node yet, create or join a cluster first.",
-                retryable=True,
-            ) from problem
-        return connected
-
-
-class _TlsEndpoint:
-    """A node's TLS port for remote administration."""
-
-    def __init__(self, host: str, port: int, directory: Path) -> None:
-        self.host = host
-        self.port = port
-        self.directory = directory
-        self.line = ProxyChannel
-        self.peer_certificate = b""
-        """The node's certificate (DER)."""
-
-    def open(self) -> socket.socket:
-        """Connect with the client certificate, and verify that the peer is a node of the cluster."""
-        import ssl
-
-        from clussvc.admin.roles import subject_uris
-        from clussvc.tls import client_context
-
-        context = client_context()
-        try:
-            context.load_verify_locations(cafile=self.directory / CERTIFICATE_FILES["ca"])
-            context.load_cert_chain(
-                self.directory / CERTIFICATE_FILES["certificate"], self.directory / CERTIFICATE_FILES["key"]
-            )
-        except (OSError, ssl.SSLError) as problem:
-            raise ClusterError(
-                "no-certificate",
-                Message(
-                    "The certificate in {directory} cannot be used ({problem}). Run '{command}' on a node to create a"
-                    " new one.",
-                    directory=self.directory,
-                    problem=problem,
-                    command=Suggestion("certificate create"),
-                ),
-            ) from problem
-        where = f"{self.host}:{self.port}"
-        try:
-            plain = socket.create_connection((self.host, self.port), timeout=CONNECT_TIMEOUT_S)
-            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        except OSError as problem:
-            raise ClusterError("cannot-connect", f"{where} does not answer: {problem}.", retryable=True) from problem
-        try:
-            wrapped = context.wrap_socket(plain)
-        except OSError as problem:
-            plain.close()
-            message = f"{where} could not be verified as a node of the cluster: {problem}."
-            raise ClusterError("cannot-connect", message, remote=True) from problem
-        uris = subject_uris(wrapped.getpeercert())
-        if not any(uri.startswith("clussvc://") and uri.split("/")[3:4] == ["node"] for uri in uris):
-            wrapped.close()
-            message = (
-                f"{where} presented a certificate that is not a node certificate ({', '.join(uris) or 'no name'})."
-            )
-            raise ClusterError("cannot-connect", message, remote=True)
-        self.peer_certificate = wrapped.getpeercert(binary_form=True) or b""
-        return wrapped
+class _Connection(NamedTuple):
+    channel: RpcChannel
+    socket: socket.socket
 
 
 class ClusterClient:
     """A client of one cluster, connected to the first endpoint that answers. Not thread-safe."""
 
-    def __init__(
-        self, endpoints: list[_UnixEndpoint] | list[_TlsEndpoint], call_timeout_s: float = CALL_TIMEOUT_S
-    ) -> None:
-        self._endpoints = endpoints
+    def __init__(self, endpoints: Sequence[Endpoint], call_timeout_s: float = CALL_TIMEOUT_S) -> None:
+        self._endpoints = list(endpoints)
+        """The one in use comes first."""
         self._call_timeout_s = call_timeout_s
-        self._open: dict[str, RpcChannel] = {}
+        self._open: dict[str, _Connection] = {}
+        """The connection to each object. All lead to the same node."""
+        self._watch: NodeWatch | None = None
+        self._may_leave = False
+        """The current call may be abandoned for another node."""
+        self._must_reconnect = False
+        self._had_notes = False
+        self.cluster_address = ""
+        """The cluster's own address, if the target led to it."""
         self.notes: list[str] = []
         """Notes that came with the answers so far, without duplicates; for example, that the data may be stale."""
         self.always: dict[str, Any] = {}
         """Keyword arguments that are added to every call."""
-        self._channel("Cluster")
-        if isinstance(self._endpoints[0], _TlsEndpoint):
+        self._connection("Cluster")
+        if isinstance(self._endpoints[0], TlsEndpoint):
             self._renew_certificate(self._endpoints[0])
+            if len(endpoints) == 1:
+                self._learn_nodes(self._endpoints[0])
 
-    def _renew_certificate(self, node: _TlsEndpoint) -> None:
+    def _hosts(self) -> Mapping[str, list[str]]:
+        """Return the result of ``Cluster.address``. It is empty after a refusal, and from an earlier release."""
+        with contextlib.suppress(ClusterError, AttributeError):
+            return dict(self._invoke("Cluster", "address", (), {}).get("ok", {}))
+        return {}
+
+    def _has_host(self, host: str) -> bool:
+        """Return whether this is the cluster's address, or its network name."""
+        hosts = self._hosts()
+        return host.strip("[]") in hosts.get("addresses", ()) or host.lower() in hosts.get("names", ())
+
+    def _learn_nodes(self, target: TlsEndpoint) -> None:
+        """If the target is the cluster address, add the nodes, which also answer while that moves or is offline."""
+        hosts = self._hosts()
+        if target.peer_address not in hosts.get("addresses", ()):
+            return
+        self.cluster_address = target.peer_address
+        for node in hosts["nodes"]:
+            host, _, port = node.rpartition(":")
+            self._endpoints.append(TlsEndpoint(host, int(port), target.directory))
+
+    def _leave_cluster_address(self) -> None:
+        """Prefer the nodes' own addresses. Once the cluster address is gone, a service could not even disconnect."""
+        current = self._endpoints[0]
+        if isinstance(current, TlsEndpoint) and current.peer_address == self.cluster_address and self._endpoints[1:]:
+            self._prefer(self._endpoints[1])
+            self.close()
+
+    def _renew_certificate(self, node: TlsEndpoint) -> None:
         """Renew the client certificate if it is due (:mod:`clussvc.admin.own_certificate`). A failure is not
         an error.
         """
@@ -371,7 +389,7 @@ class ClusterClient:
             self.close()
 
     def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:
-        """Run a query. It is retried once if an idle connection turns out to be lost.
+        """Run a query. It is retried once if an idle connection turns out to be lost, or another node can answer.
 
         The node answers from the state that it has applied, which may be stale. With ``fresh=True`` the answer includes
         every change that was acknowledged before the call; that costs a log entry and needs quorum.
@@ -382,7 +400,7 @@ class ClusterClient:
         try:
             return self.call_once(object_, method, *args, **kwargs)
         except ClusterError as problem:
-            if new or problem.code != "connection-lost":
+            if problem.code != "connection-lost" or (new and not self._may_leave):
                 raise
             return self.call_once(object_, method, *args, **kwargs)
 
@@ -449,10 +467,16 @@ class ClusterClient:
         ClusterError(``older-release``) if the node does not support that method.
         """
         until_s = float("inf") if limit_s is None else time.monotonic() + limit_s
+        if operation in _ENDS_SERVICE:
+            self._leave_cluster_address()
+
+        def poll() -> Any:
+            wait_s = max(0.0, min(WAIT_S_MAX, until_s - time.monotonic()))
+            return self.call("Cluster", "progress", operation, [*names], int(wait_s * 1_000))
+
         while True:
-            wait_s = max(0.0, min(self._call_timeout_s / 2, WAIT_S_MAX, until_s - time.monotonic()))
             try:
-                answer = self.call("Cluster", "progress", operation, [*names], int(wait_s * 1_000))
+                answer = poll() if operation in _ENDS_SERVICE else _through_outage(poll, until_s)
             except AttributeError as problem:
                 raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
             if answer["final"] or time.monotonic() >= until_s:
@@ -474,15 +498,22 @@ class ClusterClient:
     def follow(
         self, cursor: int, *, wait_ms: int = 20_000, only: Mapping[str, Any] | None = None
     ) -> Iterator[EventRow]:
-        """Yield the events after the cursor as they occur, indefinitely."""
+        """Yield the events after the cursor as they occur, each once, also across failovers and restarts.
+
+        Raises the same errors as :meth:`call`, but those of the connection only after a minute without any node.
+        """
         while True:
-            events, cursor = self.events(cursor, wait_ms=wait_ms, only=only)
+            events, cursor = _through_outage(functools.partial(self.events, cursor, wait_ms=wait_ms, only=only))
             yield from events
 
     def close(self) -> None:
         """Close all connections."""
         for object_ in list(self._open):
             self._drop(object_)
+        if self._watch is not None:
+            self._watch.close()
+            self._watch = None
+        self._must_reconnect = False
 
     def __enter__(self) -> ClusterClient:
         return self
@@ -500,6 +531,7 @@ class ClusterClient:
 
                 report = {**report, "fields": released_fields(str(report["message"]))}
             raise CommandRefused(Report.from_plain(report))
+        self._had_notes = bool(answer.get("notes"))
         self.notes.extend(note for note in answer.get("notes", ()) if note not in self.notes)
         return answer["ok"]
 
@@ -507,6 +539,10 @@ class ClusterClient:
         """Call a method, transferring the request or answer in chunks if it is too large for one message."""
         if "upload" not in kwargs:
             check_request(f"{object_}.{method}", args, kwargs)
+        self._may_leave = len(self._endpoints) > 1 and self._is_repeatable(object_, method)
+        if self._had_notes:
+            # A node without quorum adds a note to its answers. Short polls would never wait long enough for a check.
+            self._check_node()
         invoke = functools.partial(self._invoke_once, object_, method)
         try:
             answer = invoke(args, kwargs)
@@ -517,9 +553,11 @@ class ClusterClient:
         return chunking.completed(invoke, answer)
 
     def _invoke_once(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        line = self._channel(object_)
+        connection = self._connection(object_)
+        if self._call_timeout_s:
+            connection.socket.settimeout(self._call_timeout_s + _requested_wait_s(object_, method, args, kwargs))
         try:
-            return line.invoke(method, args, kwargs)
+            return connection.channel.invoke(method, args, kwargs)
         except ChannelLost as problem:
             self._drop(object_)
             if isinstance(problem, MessageTooLarge):
@@ -534,30 +572,56 @@ class ClusterClient:
             self._drop(object_)
             raise
 
-    def _channel(self, object_: str) -> RpcChannel:
-        """Return the channel to an object, connecting if necessary. Unreachable endpoints move to the end of
-        the list.
-        """
+    def _is_repeatable(self, object_: str, method: str) -> bool:
+        """Return whether a call that is still running may be sent to another node."""
+        declared = api.find(object_, method)
+        if isinstance(declared, QueryType):
+            return declared.nature == "read"
+        # A change can take the cluster address away before its answer is sent. Its request id makes the retry safe.
+        return declared is not None and bool(self.cluster_address)
+
+    def _check_node(self) -> None:
+        """Choose another node for the next connection if this one has failed; see :mod:`clussvc.admin.node_watch`."""
+        if not self._may_leave or self._watch is None:
+            return
+        replacement = self._watch.replacement(self._endpoints)
+        if replacement is not None:
+            self._prefer(replacement)
+            self._must_reconnect = True
+
+    def _while_waiting(self) -> None:
+        self._check_node()
+        if self._must_reconnect:
+            raise ConnectionAbortedError(errno.ECONNABORTED, "the node does not answer or has lost quorum")
+
+    def _prefer(self, endpoint: Endpoint) -> None:
+        position = self._endpoints.index(endpoint)
+        self._endpoints = self._endpoints[position:] + self._endpoints[:position]
+
+    def _connection(self, object_: str) -> _Connection:
+        """Return the connection to an object, and open it if necessary."""
+        if self._must_reconnect:
+            self.close()
         if object_ in self._open:
             return self._open[object_]
-        problems: list[ClusterError] = []
-        for _ in range(len(self._endpoints)):
-            try:
-                connected = self._endpoints[0].open()
-            except ClusterError as problem:
-                problems.append(problem)
-                self._endpoints.append(self._endpoints.pop(0))  # type: ignore[arg-type]
-                continue
-            return self._wrap(object_, connected)
-        if len(problems) == 1:
-            raise problems[0]
-        message = "No node of the cluster answers: " + " ".join(problem.message for problem in problems)
-        raise ClusterError("cannot-connect", message, retryable=True)
+        endpoint, connected = first_to_answer(self._endpoints, lambda endpoint: endpoint.open(), HEAD_START_S)
+        self._prefer(endpoint)
+        if isinstance(endpoint, TlsEndpoint):
+            connected = self._watched(endpoint, connected)
+        return self._wrap(object_, connected)
 
-    def _wrap(self, object_: str, connected: socket.socket) -> RpcChannel:
+    def _watched(self, endpoint: TlsEndpoint, connected: socket.socket) -> socket.socket:
+        from clussvc.admin.node_watch import NodeWatch, WatchedSocket
+
+        if self._watch is None or not self._watch.watches(connected):
+            self.close()
+            self._watch = NodeWatch(endpoint, connected)
+        return cast("socket.socket", WatchedSocket(connected, self._while_waiting))
+
+    def _wrap(self, object_: str, connected: socket.socket) -> _Connection:
         connected.settimeout(self._call_timeout_s)
         try:
-            self._open[object_] = self._endpoints[0].line(object_, connected)
+            self._open[object_] = _Connection(self._endpoints[0].line(object_, connected), connected)
         except (ChannelLost, CallRejected) as problem:
             connected.close()
             if isinstance(problem, CallRejected) and object_ not in WORDS:
@@ -575,9 +639,34 @@ class ClusterClient:
         return self._open[object_]
 
     def _drop(self, object_: str) -> None:
-        line = self._open.pop(object_, None)
-        if line is not None:
-            line.close()
+        connection = self._open.pop(object_, None)
+        if connection is not None:
+            connection.channel.close()
+
+
+def _requested_wait_s(object_: str, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> float:
+    """Return for how long a long poll asks the service to wait; 0 for any other call."""
+    declared = api.find(object_, method)
+    if not isinstance(declared, QueryType):
+        return 0.0
+    positional = dict(zip(declared.parameters, args, strict=False))
+    wait_ms = kwargs.get("wait_ms", positional.get("wait_ms"))
+    if declared.name in ("Cluster.next_status", "Cluster.next_page"):  # The service chooses their wait.
+        wait_ms = POLL_WAIT_MS_MAX
+    return max(0, min(wait_ms, POLL_WAIT_MS_MAX)) / 1_000 if isinstance(wait_ms, int) else 0.0
+
+
+def _through_outage(poll: Callable[[], R], until_s: float = float("inf")) -> R:
+    """Run a query, and repeat it while no node answers: for RECONNECT_S, but not beyond ``until_s``."""
+    while True:
+        try:
+            return poll()
+        except (ClusterError, CommandRefused) as problem:
+            code = problem.code if isinstance(problem, ClusterError) else problem.report.code
+            until_s = min(until_s, time.monotonic() + RECONNECT_S)
+            if code not in TRANSIENT or time.monotonic() >= until_s:
+                raise
+        time.sleep(RECONNECT_PAUSE_S)
 
 
 def _wire_change(change: Sequence[Any]) -> list[Any]:

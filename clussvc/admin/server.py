@@ -31,7 +31,7 @@ import ssl
 import struct
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import TracebackType
@@ -54,8 +54,11 @@ from clussvc.admin.views import dto
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 from clussvc.api.support import json_steps
 from clussvc.linux.connection_table import ConnectionTable, shut_down
+from clussvc.linux.net import rtnetlink
 from clussvc.linux.net.freebind import listen_early
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts
 from clussvc.ports import ClusterAccess
 from clussvc.tls import load_keys, named_context, server_context
 
@@ -74,6 +77,8 @@ REFUSALS_MAX = 4
 """How many messages of an unauthorized caller are answered, each with a refusal, before it is disconnected."""
 STOP_S = 1.0
 """How long :meth:`AdminServer.stop` waits for calls in progress."""
+UPKEEP_S = 1.0
+"""How often a deleted socket file is looked for, and a failed listener at the cluster address is retried."""
 BACKLOG = 256
 UNIX_PATH_BYTES_MAX = 107
 """The kernel's limit on the path of a Unix socket."""
@@ -115,7 +120,7 @@ class ListenerCounters:
 
 
 class AdminServer:
-    """Both listeners of one node. Use :meth:`start` and :meth:`stop`, or ``with``."""
+    """The listeners of one node. Use :meth:`start` and :meth:`stop`, or ``with``."""
 
     def __init__(self, access: ClusterAccess, unix_path: Path | str, tls: TlsSettings | None = None) -> None:
         self._access = access
@@ -123,6 +128,12 @@ class AdminServer:
         self._tls = tls
         self._listeners: list[_Listener] = []
         self._lanes = Lanes()
+        self._hosts = ClusterHosts()
+        self._floating: dict[str, _Listener] = {}
+        """The listener at each cluster address. It is open on every node, so that a failover need not wait for it."""
+        self._stopping = False
+        self._wake = threading.Event()
+        self._upkeep: threading.Thread | None = None
 
     def start(self) -> None:
         """Start listening and serving in background threads.
@@ -146,11 +157,62 @@ class AdminServer:
             raise
         for listener in self._listeners:
             listener.start()
+        self._stopping = False
+        self._upkeep = threading.Thread(target=self._keep_listening, name="admin-upkeep", daemon=True)
+        self._upkeep.start()
+
+    def update_config(self, config: Config) -> None:
+        """Serve at the cluster's addresses and under its names. Does not block."""
+        hosts = cluster_hosts(config)
+        if hosts != self._hosts:
+            self._hosts = hosts
+            self._wake.set()
+
+    def _keep_listening(self) -> None:
+        reported: list[str] = []
+        while not self._stopping:
+            problems = []
+            for step in (self._restore_socket_file, self._follow_cluster_addresses):
+                try:
+                    step()
+                except (ClusterError, OSError) as problem:
+                    problems.append(str(problem))
+            if problems and problems != reported:
+                log.warning("admin.listen-failed: %s", "; ".join(problems))
+            reported = problems
+            self._wake.wait(UPKEEP_S)
+            self._wake.clear()
+
+    def _restore_socket_file(self) -> None:
+        if not self._unix_path.is_socket():
+            self._listeners[0].replace_socket(_listen_unix(self._unix_path))
+            log.warning("admin.socket-restored: %s had been deleted", self._unix_path)
+
+    def _follow_cluster_addresses(self) -> None:
+        if self._tls is None:
+            return
+        wanted = self._hosts.addresses
+        for address in self._floating.keys() - wanted:
+            # A changed address stays online until its resource restarts.
+            if all(str(own.address) != address for own in rtnetlink.own_addresses()):
+                self._floating.pop(address).stop()
+        for address in wanted:
+            if address not in self._floating:
+                listening = _listen_tcp(replace(self._tls, host=address, port=self.tcp_port or 0))
+                listener = _Listener("tcp", listening, self._serve_tcp)
+                listener.counters = self._listeners[-1].counters
+                listener.start()
+                self._floating[address] = listener
 
     def stop(self) -> None:
         """Stop accepting, close every connection, and remove the socket file."""
-        for listener in self._listeners:
+        self._stopping = True
+        self._wake.set()
+        if self._upkeep is not None:
+            self._upkeep.join()
+        for listener in (*self._listeners, *self._floating.values()):
             listener.stop()
+        self._floating.clear()
         if any(listener.name == "unix" for listener in self._listeners):
             self._unix_path.unlink(missing_ok=True)
         self._listeners.clear()
@@ -188,8 +250,8 @@ class AdminServer:
             if not plain.recv(1, socket.MSG_PEEK):  # Do not load the keys for a connection that sends nothing.
                 raise ConnectionError("closed before the handshake")
             config = self._access.config()
-            names = (config.node_name(self._access.node_id()), socket.gethostname())
-            context = _named_context(self._tls, names, (self._tls.host, plain.getsockname()[0]))
+            names = (config.node_name(self._access.node_id()), socket.gethostname(), *self._hosts.names)
+            context = _named_context(self._tls, names, (self._tls.host, *self._hosts.addresses, plain.getsockname()[0]))
             wrapped = context.wrap_socket(plain, server_side=True)
         except (OSError, ValueError) as problem:
             slot.counters.failed_handshakes += 1
@@ -302,6 +364,13 @@ class _Listener:
     def start(self) -> None:
         self._thread.start()
 
+    def replace_socket(self, listening: socket.socket) -> None:
+        """Accept from another socket. Open connections stay."""
+        former = self.socket
+        self.socket = listening
+        shut_down(former)
+        former.close()
+
     def stop(self) -> None:
         with self._lock:
             self._stopping = True
@@ -322,12 +391,15 @@ class _Listener:
 
     def _accept(self) -> None:
         while True:
+            listening = self.socket
             try:
-                connection, peer = self.socket.accept()
+                connection, peer = listening.accept()
                 slot = _ConnectionSlot(connection, peer[0] if peer else "", self._unknown, self._known, self.counters)
             except OSError as problem:
                 if self._stopping or self.socket.fileno() < 0:
                     return
+                if listening is not self.socket:
+                    continue
                 # Out of descriptors, or the client has already left: neither may stop the service.
                 log.warning("admin.accept-failed: %s", problem)
                 threading.Event().wait(0.1)
@@ -613,10 +685,12 @@ def _listen_unix(path: Path) -> socket.socket:
         )
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+        if not path.parent.is_dir():
+            path.parent.mkdir(mode=0o755, parents=True)
+            path.parent.chmod(0o755)
         _remove_leftover(path)
-        with _umask(0o177):
-            listening.bind(str(path))
+        os.fchmod(listening.fileno(), 0o600)  # The file gets this mode. A umask would affect all threads.
+        listening.bind(str(path))
         _share_with_operators(path)
         listening.listen(BACKLOG)
     except OSError as problem:
@@ -655,12 +729,3 @@ def _remove_leftover(path: Path) -> None:
             path.unlink()
             return
     raise ClusterError("admin-listen", f"another service already answers at {path}; stop it first")
-
-
-@contextlib.contextmanager
-def _umask(mask: int) -> Iterator[None]:
-    before = os.umask(mask)
-    try:
-        yield
-    finally:
-        os.umask(before)

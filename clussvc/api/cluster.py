@@ -10,6 +10,7 @@ from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import (
+        ClusterAddress,
         ClusterPage,
         ClusterRow,
         ClusterStatus,
@@ -214,3 +215,20 @@ def measure_timing() -> TimingReport:
 @OBJECT.query()
 def statistics() -> dict[str, int | str]:
     """Return the counters of the adapters."""
+
+
+@OBJECT.query()
+def address() -> ClusterAddress:
+    """Return the cluster's own ``addresses`` and ``names``, their ``group``, and HOST:PORT of the ``nodes``."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_address(address: str, interface: str = "", name: str = "") -> None:
+    """Add or change the cluster's address (ADDRESS/PREFIX) and network name, and bring them online. An empty
+    ``interface`` selects it by the subnet. An empty ``name`` keeps the network name, which at first is the cluster's.
+    """
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def remove_address() -> None:
+    """Delete the resources of the cluster's addresses and network name."""

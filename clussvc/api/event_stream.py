@@ -18,7 +18,8 @@ def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) ->
     """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
 
     Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
-    that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more.
+    that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more. Unless
+    ``holds_quorum`` is true, this node receives no new events, so continue on another.
     """
 
 

@@ -63,6 +63,8 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("NodeDown", "fence"): 15,
     ("ReportLacking", "faults"): 15,
     ("EvictNode", "replace"): 16,
+    ("FoundCluster", "cluster_address"): 16,
+    ("FoundCluster", "cluster_interface"): 16,
     ("NodeDown", "waits_ms"): 16,
     ("NodeFenced", "duration_ms"): 16,
     ("ReportStates", "starts"): 16,

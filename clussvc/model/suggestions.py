@@ -18,6 +18,8 @@ class Syntax(Enum):
 
 
 COMMANDS: Final = {
+    "address remove": ("", "address /remove"),
+    "address set": ("{0}", "address {0} /set"),
     "certificate create": ("", "admincert"),
     "certificate list": ("", "admincert /list"),
     "config adopt --dry-run": ("", "/adopt /whatif"),

@@ -634,6 +634,7 @@ class ClusterService(Runtime):
             self._connections.update_config(config)
             self._operations.update_config(config)
             self._patch_scheduler.update_config(config)
+            self._admin.update_config(config)
             self._console.update_config(config)
             self._console.sessions.on_config(config)
         if config is not None and NodeId(self._node_config.node_id) in config.evicted:
@@ -920,6 +921,7 @@ class ClusterService(Runtime):
         self._monitors.update_config(config)
         self._connections.update_config(config)
         self._metrics.on_config(config)
+        self._admin.update_config(config)
         self._console.update_config(config)
         self._audit.update_config(config)
         self._operations.update_config(config)

@@ -123,7 +123,7 @@ def _parser() -> argparse.ArgumentParser:
     join.add_argument("--cluster", default="", help="join only if the cluster of the token has this name")
     join.set_defaults(run=_join)
     for command in (create, join):
-        _add_node_arguments(command)
+        _add_node_arguments(command, needs_address=command is not create)
     recover = commands.add_parser("recover", help="restore a cluster from a backup after all its nodes are lost")
     recover.add_argument("file", type=Path, help="from 'cluster config backup'")
     recover.add_argument("--cluster", default="", help="recover only if the cluster in the backup has this name")
@@ -195,6 +195,12 @@ def _node_names(text: str) -> tuple[str, ...]:
 
 def _add_create_arguments(create: argparse.ArgumentParser) -> None:
     create.add_argument("--cluster", required=True, help="name of the cluster")
+    help_ = "unused address for administration, which moves between the nodes; --address then defaults to its subnet"
+    create.add_argument("--cluster-address", default="", metavar="ADDRESS/PREFIX", help=help_)
+    help_ = "network interface of the cluster address (default: the one in its subnet)"
+    create.add_argument("--cluster-interface", default="", metavar="NAME", help=help_)
+    help_ = "as /ipaddress of cluster.exe: if this machine has the cluster address, it is the node's instead"
+    create.add_argument("--or-node-address", action="store_true", help=help_)
     create.add_argument("--profile", default="auto", help="timing profile, or a lease such as 1500ms (default: auto)")
     create.add_argument(
         "--quorum",
@@ -242,10 +248,14 @@ def _add_cleanup_arguments(clean: argparse.ArgumentParser) -> None:
     clean.set_defaults(run=_force_cleanup)
 
 
-def _add_node_arguments(command: argparse.ArgumentParser) -> None:
+def _add_node_arguments(command: argparse.ArgumentParser, *, needs_address: bool) -> None:
     command.add_argument("--node", default=platform.node().split(".")[0], help="name of this node (default: host name)")
     command.add_argument(
-        "--address", action="append", required=True, help="address of this machine; once for each network"
+        "--address",
+        action="append",
+        default=[],
+        required=needs_address,
+        help="address of this machine; once for each network",
     )
     help_ = f"UDP and TCP port for traffic between nodes (default {DEFAULT_PORT})"
     command.add_argument("--port", type=int, default=DEFAULT_PORT, help=help_)
@@ -456,15 +466,29 @@ def _create(options: argparse.Namespace) -> int:
     from clussvc.linux.host.hypervisor import is_virtual
     from clussvc.quorum.devices.discovery import examine
     from clussvc.setup.bootstrap import create_cluster, new_cluster_id
+    from clussvc.setup.creation_addresses import CreationAddresses, completed, from_cluster_exe
     from clussvc.setup.local_addresses import check_local_addresses, loopback_note
     from clussvc.setup.quorum_choice import QuorumRequest
 
-    addresses = check_local_addresses(options.address, on_loopback=options.profile == "loopback")
+    given = CreationAddresses(
+        node=options.address, cluster=options.cluster_address, interface=options.cluster_interface
+    )
+    chosen = completed(from_cluster_exe(given) if options.or_node_address else given, options.cluster, options.node)
+    addresses = check_local_addresses(chosen.node, on_loopback=options.profile == "loopback")
     file = _node_config(options, addresses, cluster=options.cluster, cluster_id=new_cluster_id())
     wanted = QuorumRequest(place=options.quorum, max_log_kb=options.max_log_size, force=options.force)
-    quorum = create_cluster(options.config, file, profile=options.profile, wanted=wanted)
+    quorum = create_cluster(
+        options.config,
+        file,
+        profile=options.profile,
+        wanted=wanted,
+        cluster_address=chosen.cluster,
+        cluster_interface=chosen.interface,
+    )
     where = f" on {masked_text(quorum.device)}" if quorum.on_disk else ""
     print(f"Cluster {file.cluster} is created with a {quorum.kind.value}{where}; {file.node} is its first node.")
+    if chosen.cluster:
+        print(f"The cluster has the address {chosen.cluster}, and {file.node} has {', '.join(addresses)}.")
     if quorum.on_disk:
         for hint in examine(quorum.device).hints:
             print(f"About the quorum disk: {hint}.")

@@ -83,7 +83,15 @@ class Bootstrap:
     """Set once the journal has been created. From then on a missing journal is data loss, not a first start."""
 
 
-def create_cluster(path: Path, file: NodeConfig, *, profile: str, wanted: QuorumRequest | None = None) -> Quorum:
+def create_cluster(
+    path: Path,
+    file: NodeConfig,
+    *,
+    profile: str,
+    wanted: QuorumRequest | None = None,
+    cluster_address: str = "",
+    cluster_interface: str = "",
+) -> Quorum:
     """Make this machine the first node of a new cluster, without starting it.
 
     Returns the chosen quorum, by default a majority node set. Raises ClusterError: ``already-a-node``,
@@ -114,6 +122,8 @@ def create_cluster(path: Path, file: NodeConfig, *, profile: str, wanted: Quorum
         quorum=quorum if quorum != Quorum() else None,
         level=LEVEL_MAX,
         types=built_in_declarations(),
+        cluster_address=cluster_address,
+        cluster_interface=cluster_interface,
     )
     members = {file.node_id: (file.node, file.addresses, file.port)}
     write_bootstrap(file, Bootstrap(profile=profile, members=members, joining=False, found=found, quorum=quorum))

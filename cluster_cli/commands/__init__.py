@@ -83,6 +83,7 @@ SECTIONS: Final = {
         "stress": Subject("diagnosis.stress", "Fail, restart and move groups, and report the recovery times."),
     },
     "Access": {
+        "address": Subject("nodes.address", "Give the cluster an address and a name that survive a failover."),
         "certificate": Subject("administration.access", "Issue and revoke certificates for remote administration."),
         "session": Subject("administration.access", "List and end the sessions of the web console."),
         "api": Subject("administration.http_api", "Turn the HTTP API on and off."),
@@ -97,7 +98,7 @@ SUBJECTS: Final = {word: subject for section in SECTIONS.values() for word, subj
 _WITH_OWN_GRAMMAR: Final = ("mirror", "file-server")
 """The packages whose cluster.exe form was released before it could be derived."""
 _PACKAGES: Final = tuple(manifest.word for manifest in BUILT_IN if manifest.word not in _WITH_OWN_GRAMMAR)
-DERIVED: Final = ("deploy", *_PACKAGES, "operation", "api", "token", "patch", "self-fence")
+DERIVED: Final = ("deploy", *_PACKAGES, "operation", "api", "token", "patch", "self-fence", "address")
 """The subjects of this release whose cluster.exe form is derived from their declarations."""
 
 

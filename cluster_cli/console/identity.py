@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import socket
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -16,16 +16,23 @@ from clussvc.tls import load_keys, named_context, own_hosts, server_context
 class ServerIdentity:
     """``ConsoleCertificate`` if it is set, and otherwise the node's certificate.
 
-    While the HTTP API is enabled, the node's names and address are added, so that programs can verify the server.
+    While the HTTP API is enabled or the cluster has an address, the names and addresses of the node and the cluster
+    are added, so that clients can verify the server.
     """
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self._keys = Path(settings["keys"])
         self._custom = settings["ConsoleCertificate"]
         self._certificate = Path(self._custom or self._keys / "node.pem")
-        is_named = settings.get("HttpApi") == "1" and not self._custom
-        self._names = (settings["node"], socket.gethostname()) if is_named else ()
-        self._addresses = (settings["host"],)
+        self._settings = settings
+        self.cover((), ())
+
+    def cover(self, addresses: Sequence[str], names: Sequence[str]) -> None:
+        """Set the cluster's addresses and names."""
+        is_named = not self._custom and (self._settings.get("HttpApi") == "1" or bool(addresses))
+        host_name = socket.gethostname()
+        self._addresses = (self._settings["host"], *addresses)
+        self._names = (self._settings.get("node", host_name), host_name, *names) if is_named else ()
 
     def fingerprint(self) -> str:
         """Return the SHA-256 fingerprint that a browser shows."""

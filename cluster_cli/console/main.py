@@ -15,7 +15,7 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, cast
@@ -23,6 +23,7 @@ from typing import Any, Final, cast
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
 from clussvc.http_server import HttpServer, Limits, Request, Response
+from clussvc.linux.net.freebind import listen_early
 from clussvc.linux.process.own_sources import pin_sources
 from clussvc.model.errors import ClusterError
 from cluster_cli.console import api
@@ -78,13 +79,32 @@ class Console:
         self._identity.context()
         family = socket.AF_INET6 if ":" in settings["host"] else socket.AF_INET
         listener = socket.create_server((settings["host"], int(settings["port"])), family=family, backlog=BACKLOG)
-        self._http = HttpServer(listener, self._route, LIMITS, refuse=_refusal, tls=self._identity.context)
+        self._http = self._serve(listener)
         self.port = self._http.port
-        self._http.start()
+        self._floating: dict[str, HttpServer] = {}
+
+    def _serve(self, listener: socket.socket) -> HttpServer:
+        server = HttpServer(listener, self._route, LIMITS, refuse=_refusal, tls=self._identity.context)
+        server.start()
+        return server
+
+    def serve_cluster_hosts(self, addresses: Sequence[str], names: Sequence[str]) -> list[str]:
+        """Also serve at the cluster's addresses, whenever this node has them. Returns the problems."""
+        self._identity.cover(addresses, names)
+        for address in self._floating.keys() - addresses:
+            self._floating.pop(address).stop()
+        problems = []
+        for address in set(addresses) - self._floating.keys():
+            try:
+                self._floating[address] = self._serve(listen_early(address, self.port, BACKLOG))
+            except OSError as error:
+                problems.append(f"The console cannot listen at the cluster address {address}: {error}.")
+        return problems
 
     def close(self) -> None:
         """Stop serving."""
-        self._http.stop()
+        for server in (self._http, *self._floating.values()):
+            server.stop()
 
     def served(self) -> dict[str, str]:
         """Return the console's URL and its certificate fingerprint."""
@@ -255,6 +275,10 @@ def main() -> None:
         if select.select([orders], [], [], 60)[0]:
             if not (body := json.loads(orders.readline() or "{}")):
                 return
+            if "addresses" in body:
+                problems = console.serve_cluster_hosts(body["addresses"], body["names"])
+                print(json.dumps({"problems": problems}), file=replies, flush=True)
+                continue
             console.links.issue(Grant(body["link"], body["who"]), body["ticket"])
             console.used_s = time.monotonic()
             print(json.dumps(console.served()), file=replies, flush=True)

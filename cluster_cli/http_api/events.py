@@ -24,8 +24,12 @@ from cluster_cli.http_api.routes import BASE, converted
 from cluster_cli.inputs.event_filters import check_names
 
 PATH: Final = f"{BASE}/events"
-POLL_MS: Final = 5_000
-"""The longest silence. Writing keeps proxies from closing the stream, and detects clients that have left."""
+POLL_MS: Final = 1_000
+"""The longest silence, so that a client can detect a dead node by a short read timeout."""
+RETRY_MS: Final = 500
+"""How soon a client should reconnect. Browsers wait 3 s or more by default."""
+POLLS_WITHOUT_QUORUM_MAX: Final = 2
+"""After so many empty polls in a row on a node without quorum, the stream ends, so that its client tries another."""
 EVENTS_PER_POLL: Final = 200
 
 
@@ -73,15 +77,21 @@ class EventStream:
 
 
 def _follow(connection: ClusterClient, cursor: int, only: Selection) -> Generator[bytes, None, None]:
-    while True:
-        # An id without data moves the client's position, but is not an event.
-        yield f"id: {cursor}\n\n".encode()
+    # An id without data moves the client's position, but is not an event.
+    yield f"id: {cursor}\nretry: {RETRY_MS}\n\n".encode()
+    polls_without_quorum = 0
+    while polls_without_quorum < POLLS_WITHOUT_QUORUM_MAX:
         page = connection.send(api.event_stream.poll(cursor, EVENTS_PER_POLL, POLL_MS, only))
         if page["lost"]:
             yield _message("event: lost", {"after": cursor})
         for event in page["events"]:
             yield _message(f"id: {event['cursor']}", event)
         cursor = page["cursor"]
+        yield f"id: {cursor}\n\n".encode()
+        # A service of an earlier release does not report its quorum.
+        is_current = page["events"] or page.get("holds_quorum", True)
+        polls_without_quorum = 0 if is_current else polls_without_quorum + 1
+    raise ClusterError("no-quorum", "This node has no quorum and receives no events. Resume on another node.")
 
 
 def _message(head: str, data: Mapping[str, Any]) -> bytes:

@@ -238,3 +238,11 @@ def test_forcecleanup_is_refused_while_the_service_runs(tmp_path: Path) -> None:
     assert 1 == refused.returncode
     assert "the cluster service runs on this node" in refused.stderr and "systemctl stop clussvc" in refused.stderr
     assert config.exists()
+
+
+def test_without_a_service_a_command_word_is_not_taken_for_a_name(tmp_path: Path) -> None:
+    socket = str(tmp_path / "none.sock")
+    result = run("node", "list", CLUSSVC_SOCKET=socket)
+
+    assert (6, "Error:") == (result.returncode, result.stderr.split()[0])
+    assert 1753 & 0xFF == run("node", "NODE2", CLUSSVC_SOCKET=socket).returncode

@@ -41,6 +41,7 @@ from clussvc.admin.checks.locks import deletion_refusal, deployment_refusal, loc
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.paths.mount_notes import mount_notes
 from clussvc.admin.checks.probes import start_refusal
+from clussvc.admin.checks.shifted_arguments import looks_like_first_argument
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.fencing import Fenced
@@ -200,6 +201,7 @@ def _attempt(
             if not args:
                 raise BadArgument("The first argument of a change must be a request id.")
             request, args = handler.request_id(args[0]), args[1:]
+            _refuse_forgotten_id(handler, declared, request, args, kwargs)
         arguments = checked_arguments(declared, args, kwargs)
         if request is not None:
             # The id is stored with a digest of these, against which a password could be guessed.
@@ -226,6 +228,25 @@ def _attempt(
         log.exception("admin.defect in %s", declared.name)
         message = f"An internal error occurred in {declared.name}; see the service log for details."
         return {"report": Report(code="internal-error", status=Win32.INVALID_FUNCTION, message=message).to_plain()}
+
+
+def _refuse_forgotten_id(
+    handler: Handler, declared: Declaration, request: RequestId, args: tuple[Any, ...], kwargs: Plain
+) -> None:
+    """Refuse a change that is complete with its request id as the first argument, if the id looks like that."""
+    if handler.in_batch or not looks_like_first_argument(handler.config, declared, request, args):
+        return
+    try:
+        checked_arguments(declared, (request, *args), kwargs)
+    except (Refused, ClusterError):
+        return
+    raise BadArgument(
+        "{method}: {request!r} looks like the argument {parameter}, but a change takes a request id first. Nothing was"
+        " changed; put a unique id such as uuid.uuid4().hex before the arguments.",
+        method=declared.name,
+        request=request,
+        parameter=declared.parameters[0],
+    )
 
 
 def _from_client(
@@ -496,12 +517,12 @@ class Handler:
         handler.in_batch = True
         return getattr(handler, method)
 
-    def batch_of(self, changes: list[Change]) -> DeferredUpdate:
+    def batch_of(self, changes: list[Change], *, numbered: bool = True) -> DeferredUpdate:
         """Return the update that makes these changes atomically."""
 
         def build(identifier: str) -> Update:
             dry_run = DryRun(self.access)
-            batch = self.prepare_batch(dry_run, changes, identifier, numbered=True)
+            batch = self.prepare_batch(dry_run, changes, identifier, numbered=numbered)
             self.notes += dry_run.notes
             self.types_checked = True
             return batch

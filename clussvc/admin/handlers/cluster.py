@@ -13,6 +13,7 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.support import cluster_address
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     private_changes_of,
@@ -21,6 +22,7 @@ from clussvc.admin.handlers.support.properties import (
 )
 from clussvc.admin.handlers.support.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
+from clussvc.admin.many import DryRun
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.admin.views import dto
@@ -64,6 +66,7 @@ from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.properties import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
+from clussvc.model.resources.cluster_address import ADDRESS_LEVEL, cluster_hosts, parse_cluster_address
 from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
@@ -72,6 +75,7 @@ from clussvc.model.voting.witness import Witness
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import (
+        ClusterAddress,
         ClusterPage,
         ClusterRow,
         ClusterStatus,
@@ -293,8 +297,46 @@ class ClusterHandler(Handler):
         return updates.SetClusterProperties(private=private_changes_of(self.config, assigned, reset))
 
     @makes(api.cluster.rename)
-    def rename(self, new_name: str) -> Update:
-        return updates.Rename(kind="cluster", id="", name=self.new_name("cluster", new_name))
+    def rename(self, new_name: str) -> Update | DeferredUpdate:
+        rename = updates.Rename(kind="cluster", id="", name=self.new_name("cluster", new_name))
+        changes = list(cluster_address.renaming(self.config, rename.name))
+        if not changes:
+            return rename
+
+        def build(identifier: str) -> Update:
+            batch = self.prepare_batch(DryRun(self.access), changes, identifier)
+            return replace(batch, updates=(rename, *batch.updates))
+
+        return DeferredUpdate(build)
+
+    @answers(api.cluster.address)
+    def address(self) -> ClusterAddress:
+        config = self.access.config()
+        hosts = cluster_hosts(config)
+        return {
+            "addresses": list(hosts.addresses),
+            "names": list(hosts.names),
+            "group": cluster_address.group_name(config),
+            "nodes": dto.admin_addresses(config),
+        }
+
+    @makes(api.cluster.set_address)
+    def set_address(self, address: str, interface: str = "", name: str = "") -> DeferredUpdate:
+        self.require_level(ADDRESS_LEVEL)
+        try:
+            parsed = parse_cluster_address(address)
+        except ClusterError as error:
+            raise BadArgument("{problem}", problem=error.message) from error
+        if len({node.admin_port for node in self.config.nodes.values()}) > 1:
+            self.notes.append(
+                "The nodes differ in admin_port, so the port at the cluster address depends on its owner."
+            )
+        return self.batch_of(list(cluster_address.setting(self.config, parsed, interface, name)), numbered=False)
+
+    @makes(api.cluster.remove_address)
+    def remove_address(self) -> Update | DeferredUpdate:
+        changes = list(cluster_address.removal(self.config))
+        return self.batch_of(changes, numbered=False) if changes else updates.Batch(updates=())
 
     @makes(api.cluster.change_many)
     def change_many(self, changes: list[Change]) -> DeferredUpdate:
@@ -333,13 +375,16 @@ class ClusterHandler(Handler):
                 f"Certificate {created['id']} was issued to {name} ({found.word}); the cluster could not record it."
             )
             self.access.audit("certificate", message, self.author)
+        port = self.node(None).admin_port
+        hosts = (f"[{address}]" if ":" in address else address for address in cluster_hosts(self.config).addresses)
+        floating = [f"{host}:{port}" for host in hosts if port]
         return {
             "cluster": self.config.name,
             "certificate": created["certificate"],
             "id": created["id"],
             "key": created["key"],
             "ca": created["ca"],
-            "addresses": "\n".join(dto.admin_addresses(self.config)),
+            "addresses": "\n".join([*dto.admin_addresses(self.config), *floating]),
         }
 
     @answers(api.cluster.renew_certificate)

@@ -40,7 +40,12 @@ class EventStreamHandler(Handler):
         gaps = self.access.history(after=cursor, limit=1, only=Selection(names=(GAP,), before=reached + 1))
         if gaps:
             entries, reached, lost = self._read_across_gap(gaps[0].cursor, cursor, limit, only)
-        return {"events": [dto.event_of(entry) for entry in entries], "cursor": reached, "lost": lost}
+        return {
+            "events": [dto.event_of(entry) for entry in entries],
+            "cursor": reached,
+            "lost": lost,
+            "holds_quorum": self.access.view().holds_quorum,
+        }
 
     def _with_members(self, only: Selection) -> Selection:
         """Extend a filter for a group to its resources and instances, and one for a resource to its instances."""

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused
-from clussvc.admin.operations.in_client import RECONNECT_S, ClientConnection, ClientDriver
+from clussvc.admin.endpoints import RECONNECT_S
+from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.operations import planning

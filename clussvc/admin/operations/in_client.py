@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from clussvc.admin.client import UNREACHABLE, ClusterClient, CommandRefused
+from clussvc.admin.endpoints import RECONNECT_PAUSE_S, RECONNECT_S, TRANSIENT
 from clussvc.api.requests import Change, Query, R
 from clussvc.compat.win32 import Win32
 from clussvc.linux.syscalls import wall_ms
@@ -22,10 +23,6 @@ from clussvc.operations.cluster import Failed
 from clussvc.operations.runner import run_to_end
 from clussvc.packages.scope import job_only_reads
 
-RECONNECT_S: Final = 60.0
-"""For how long a client repeats a request that reaches no node, or only one that is starting."""
-RECONNECT_PAUSE_S: Final = 0.3
-_TRANSIENT: Final = (*UNREACHABLE, "connection-lost", "no-configuration")
 _STATUS_OF_ERROR: Final = {"connection-lost": Win32.RPC_S_CALL_FAILED} | dict.fromkeys(
     UNREACHABLE, Win32.EPT_S_NOT_REGISTERED
 )
@@ -40,7 +37,7 @@ class ClientConnection:
 
     def call(self, query: Query[R]) -> R:
         """Run a query. Raises Failed."""
-        return cast("R", self._send(query, _TRANSIENT))
+        return cast("R", self._send(query, TRANSIENT))
 
     def now_s(self) -> float:
         """Return the monotonic time."""

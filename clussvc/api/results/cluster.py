@@ -11,6 +11,13 @@ Simulation = Encoded[WhatIf]
 Tolerance = Encoded[Resilience]
 
 
+class ClusterAddress(TypedDict):
+    addresses: list[str]
+    names: list[str]
+    group: str
+    nodes: list[str]
+
+
 class _Votes(TypedDict):
     holds_quorum: bool
     votes_held: int

@@ -60,6 +60,7 @@ class Events(TypedDict):
 
 class PolledEvents(Events):
     lost: bool
+    holds_quorum: bool
 
 
 class Preview(TypedDict):

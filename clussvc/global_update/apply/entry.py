@@ -19,6 +19,7 @@ from clussvc.global_update.apply.constraints import enforce_constraints
 from clussvc.global_update.apply.farm_events import farm_events
 from clussvc.global_update.apply.handlers import handle
 from clussvc.global_update.apply.network import networks
+from clussvc.global_update.apply.network.cluster_address import with_cluster_address
 from clussvc.global_update.apply.network.outages import cut_off_events
 from clussvc.global_update.audit_trail import number_changes, with_audit_details
 from clussvc.global_update.checks.names import with_existing_name
@@ -159,7 +160,7 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
     if isinstance(update, CreateCluster):
         if cluster_exists(config):
             return object_exists("cluster", config.name)
-        return cluster.create_cluster(proposal.request, update)
+        return with_cluster_address(cluster.create_cluster(proposal.request, update), update, proposal.at_ms)
     if not cluster_exists(config):
         return no_cluster()
     result = handle(config, update, proposal.at_ms)

@@ -32,6 +32,9 @@ class CreateCluster:
     """The initial functional level; see :mod:`clussvc.model.levels`."""
     types: tuple[TypeDeclaration, ...] = ()
     """The built-in resource types of the creating node's release."""
+    cluster_address: str = ""
+    """The cluster's own address as ADDRESS/PREFIX; see :mod:`clussvc.model.resources.cluster_address`."""
+    cluster_interface: str = ""
 
 
 @tagged("SetLevel")

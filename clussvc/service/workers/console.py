@@ -21,6 +21,7 @@ from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts
 from clussvc.setup.node_config import NodeConfig
 
 PROPERTIES: Final = ("ConsolePort", "ConsoleCertificate", "ConsolePasswords", "HttpApi")
@@ -42,6 +43,9 @@ class ConsoleManager:
         self._node_config = file
         self._lock = threading.Lock()
         self._wanted = self._settings = dict.fromkeys(PROPERTIES, "")
+        self._hosts = ClusterHosts()
+        self._served_hosts = ClusterHosts()
+        """Those that the process knows. It takes new ones without a restart, which would end its sessions."""
         self._process: subprocess.Popen[str] | None = None
         self._stopped = threading.Event()
         self._problem = ""
@@ -52,7 +56,9 @@ class ConsoleManager:
         wanted = {name: config.setting(name) for name in PROPERTIES}
         if wanted["HttpApi"] == "1":
             wanted["node"] = config.node_name(NodeId(self._node_config.node_id))
-        if wanted != self._wanted:
+        hosts = cluster_hosts(config)
+        if wanted != self._wanted or hosts != self._hosts:
+            self._hosts = hosts
             self._wanted = wanted
             threading.Thread(target=self._supervise, args=(wanted,), name="console", daemon=True).start()
 
@@ -96,7 +102,8 @@ class ConsoleManager:
                 if not _is_permanent(self._wanted):
                     if self._settings != self._wanted:
                         self._end_process()
-                    return
+                    if not self._is_running() or self._served_hosts == self._hosts:
+                        return
                 try:
                     self._ensure_running()
                     self._problem = ""
@@ -111,9 +118,18 @@ class ConsoleManager:
         return process is not None and process.poll() is None
 
     def _ensure_running(self) -> None:
-        if self._is_running() and self._settings == self._wanted:
-            return
+        if not self._is_running() or self._settings != self._wanted:
+            self._start_process()
+        hosts = self._hosts
+        if hosts != self._served_hosts:
+            answer = self._request({"addresses": hosts.addresses, "names": hosts.names})
+            self._served_hosts = hosts
+            for problem in answer["problems"]:
+                log.warning("console.refused", because=problem)
+
+    def _start_process(self) -> None:
         self._end_process()
+        self._served_hosts = ClusterHosts()
         self._settings, file, port = self._wanted, self._node_config, self._wanted["ConsolePort"]
         own: dict[str, object] = {"host": file.addresses[0], "port": port or DEFAULT_PORT, "cluster": file.cluster_id}
         own["run"] = str(file.run)

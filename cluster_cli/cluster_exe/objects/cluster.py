@@ -32,13 +32,26 @@ def _addresses(line: Invocation) -> list[str]:
     return [*parts[:1], *filter(is_address, parts[1:])]
 
 
+def _cluster_address(line: Invocation) -> tuple[str, str]:
+    """Return ADDRESS/MASK and NETWORK of ``/ipaddress:ADDRESS,MASK[,NETWORK]``. Both are empty without a mask."""
+    parts = [part.strip() for part in split_list(line.argument("ipaddress") or "")]
+    address, mask, network = [*parts, "", "", ""][:3]
+    if not mask.startswith("255.") and not mask.isdecimal():
+        return "", ""
+    return f"{address}/{mask}", network
+
+
 def _create(session: Session, line: Invocation) -> Screen:
     if not line.cluster:
         raise UsageError("/create needs the name of the new cluster: cluster NAME /create /ipaddr:IP.")
     hosts, node, port, profile = map(line.argument, ("nodes", "node", "port", "profile"))
     quorum = "local" if line.has("minimum") else line.argument("quorumresource")
     size_kb = line.parsed("maxlogsize", _LOG_SIZE)
-    return commands.setup.create(session, line.cluster, hosts, _addresses(line), node, port, profile, quorum, size_kb)
+    floating, network = _cluster_address(line)
+    own = _addresses(line)[1:] if floating else _addresses(line)
+    return commands.setup.create(
+        session, line.cluster, hosts, own, node, port, profile, quorum, size_kb, floating, network
+    )
 
 
 def _join(session: Session, line: Invocation) -> Screen:
@@ -127,7 +140,8 @@ CLUSTER = ObjectSpec(
         ),
         modifier(
             "/ipaddress|ipaddr:IP[,IP...]",
-            "With /create and /join: the addresses at which other nodes reach this machine, one per network.",
+            "With /create and /join: the addresses at which other nodes reach this machine, one per network."
+            " With /create, ADDRESS,MASK[,NETWORK] is the cluster's own address, unless this machine has it.",
         ).of("create", "join"),
         modifier("/node:NODE", "With /create and /join: the name of this node; the host name by default.").of(
             "create", "join", "addnodes"

@@ -83,6 +83,9 @@ def rotate_keys(session: Session) -> Screen:
 def console_link(session: Session) -> Screen:
     """Print a one-time sign-in link for this node's web console."""
     created = session.call(api.insight.console_link())
+    if session.client.cluster_address:
+        _, _, port_and_ticket = created["link"].rpartition(":")
+        created["link"] = f"https://{_host(session.client.cluster_address)}:{port_and_ticket}"
     session.note(
         f"The link works once, within five minutes. The certificate's SHA-256 fingerprint is {created['fingerprint']}"
     )

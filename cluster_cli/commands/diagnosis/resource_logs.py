@@ -89,7 +89,6 @@ class _Reader:
             if self._is_connected:
                 self._session.print_warning(f"Warning: {error.message.rstrip('.')}. Trying again...")
             self._is_connected = False
-            self._session.close()
 
     def _next_page(self) -> Mapping[str, Any]:
         request = api.resource.logs(self._name, self._node, self._since_ms, self._count, self.cursor, self._group)

@@ -13,6 +13,7 @@ from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
 from clussvc.diagnostics.validate.fencing_advice import advice_for_new_cluster
 from clussvc.global_update.checks.names import check_name
 from clussvc.model.problems import Level
+from clussvc.model.resources.cluster_address import parse_cluster_address
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.commands.nodes import node
@@ -32,11 +33,12 @@ def create(
     port: str | None,
     profile: str | None,
     quorum: str | None,
-    disk: Sequence[str],
+    options: Sequence[str],
+    cluster_address: str | None = None,
 ) -> Screen:
     """Create a cluster of the machines, and save an administrator certificate for the current user.
 
-    ``disk`` has the options of ``clussvc create`` for a quorum disk.
+    ``options`` are those of ``clussvc create`` for a quorum disk and for the cluster address.
     """
     if bad := check_name("cluster", name):
         raise CommandFailed(bad.status, bad.message, bad.code)
@@ -49,11 +51,13 @@ def create(
         )
         raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-argument")
     found = _validated(session, hosts, port, profile, name)
+    if cluster_address:
+        _require_unused(found, str(parse_cluster_address(cluster_address).ip))
     (first, host), *others = found.hosts.items()
     session.progress(
         f"Creating {name} on {first}, with the networks {', '.join(found.networks)} and the profile {found.profile}..."
     )
-    args = [f"--quorum={quorum or 'majority'}", f"--profile={found.profile}", *disk]
+    args = [f"--quorum={quorum or 'majority'}", f"--profile={found.profile}", *options]
     ssh.run(host, "clussvc", "create", f"--cluster={name}", *args, *found.node_arguments(first))
     _start(host, f"run there: cluster node add --ssh {' '.join(each for _, each in others)}" if others else "")
     output = ssh.run(
@@ -74,6 +78,14 @@ def create(
     for line in advice_for_new_cluster(is_virtual=found.is_virtual):
         session.note(line)
     return _join(session, found, dict(others))
+
+
+def _require_unused(found: Survey, cluster_address: str) -> None:
+    for addresses in found.networks.values():
+        for name, address in addresses.items():
+            if address == cluster_address:
+                message = f"{address} belongs to {name}, but the cluster address moves; choose an unused address."
+                raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-address")
 
 
 def add(session: Session, hosts: Sequence[str], port: str | None, profile: str | None) -> Screen:

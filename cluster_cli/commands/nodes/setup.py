@@ -40,6 +40,8 @@ _THIS_MACHINE: Final = together(
     "majority (the default), local, or the path of a quorum disk. --force overwrites that disk.",
 )
 @option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on a quorum disk.")
+@option("--cluster-address", Word("ip/prefix"), "An unused address for administration, which moves between the nodes.")
+@option("--cluster-interface", TEXT, "The network interface of that address; by default the one in its subnet.")
 def create(
     session: Session,
     name: str,
@@ -50,23 +52,33 @@ def create(
     profile: str | None,
     quorum: str | None,
     max_log_size: int | None,
+    cluster_address: str | None = None,
+    cluster_interface: str | None = None,
 ) -> Screen:
     """Create a cluster, on this machine or of several.
 
-    On this machine, give --address, and start the service afterwards. With --hosts, everything is chosen and started.
+    On this machine, give --address or --cluster-address, and start the service afterwards. With --hosts,
+    everything is chosen and started.
     """
     disk = _arguments(max_log_size=max_log_size) + ["--force"] * session.force
+    if cluster_interface and not cluster_address:
+        raise UsageError("--cluster-interface needs --cluster-address.")
+    floating = _arguments(cluster_address=cluster_address, cluster_interface=cluster_interface)
+    if cluster_address and not session.linux:
+        floating.append("--or-node-address")
     if hosts is not None:
         from cluster_cli.commands.nodes import provisioning
 
         if address or node:
             raise UsageError("The names and addresses of remote machines are read from them; do not give them.")
         session.target = name
-        return provisioning.create(session, name, split_list(hosts), port, profile, quorum, disk)
-    machine = _machine(session, address, node, port)
+        return provisioning.create(
+            session, name, split_list(hosts), port, profile, quorum, [*disk, *floating], cluster_address
+        )
+    machine = _machine(session, address, node, port) if address or not floating else _arguments(node=node, port=port)
     # cluster.exe chooses a shared disk, or else a local quorum, which no other node can join.
     settings = _arguments(profile=profile, quorum=quorum or "majority" * session.linux)
-    return _set_up(session, ["create", "--cluster", name, *machine, *settings, *disk], name[:40])
+    return _set_up(session, ["create", "--cluster", name, *machine, *settings, *disk, *floating], name[:40])
 
 
 @change("join", local=True)

@@ -288,3 +288,11 @@ def test_a_repeated_start_returns_the_same_operation(server):
     (listed,) = client.get("operation/list").body["result"]
     assert (listed["author"], listed["reason"]) == ("token/ci", "CHG-17")
     assert client.get(f"operation/wait?number={first['number']}&wait_ms=20000").body["result"]["status"] == "succeeded"
+
+
+def test_a_stream_ends_when_its_node_has_lost_quorum(server, monkeypatch):
+    monkeypatch.setattr("cluster_cli.http_api.events.POLL_MS", 20)
+    with server.with_token().events() as events:
+        server.access.quorum = False
+
+        assert [(message["event"], message["data"]["code"]) for message in events] == [("error", "no-quorum")]

@@ -173,6 +173,9 @@ self-fence status
 self-fence test
 self-fence enable --method sysrq
 self-fence disable
+address set 10.0.0.99/24
+address show
+address remove
 api enable
 api status
 token create ci --role operator

@@ -1,0 +1,1 @@
+"""How late event subscribers learn that the node they were connected to has failed."""
