@@ -31,6 +31,7 @@ from clussvc.global_update.updates import (
     CreateCluster,
     GroupReleased,
     NodeDown,
+    NodeSettled,
     NodeUp,
     Proposal,
     ReportInterfaces,
@@ -103,6 +104,7 @@ class FakeAccess:
 
     def __init__(self, name: str = "DEMO", types: Sequence[TypeDeclaration] | None = None) -> None:
         self.read_only_switch = ""
+        self.confirms_quorum = False
         self._types = tuple(built_in_declarations() if types is None else types)
         self._lock = threading.RLock()
         self._news = threading.Condition(self._lock)
@@ -517,9 +519,17 @@ class FakeAccess:
     def settle(self) -> None:
         """Do the work of the coordinator and the owners until none is left."""
         for _ in range(100):
-            if not (self._evict() or self._hand_over() or self._assign() or self._report()):
+            if not (self._confirm_quorum() or self._evict() or self._hand_over() or self._assign() or self._report()):
                 return
         raise AssertionError("the fake cluster does not come to rest")
+
+    def _confirm_quorum(self) -> bool:
+        config = self.config()
+        node = next((node for node in config.nodes.values() if node.unsettled), None)
+        if node is None or not self.confirms_quorum:
+            return False
+        update = NodeSettled(node=node.id, incarnation=node.incarnation, settling_version=config.settling_version)
+        return self._propose(update) is None
 
     def _evict(self) -> bool:
         step = next_eviction(self.config())

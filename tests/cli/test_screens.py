@@ -11,6 +11,7 @@ import re
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
+from unittest import mock
 
 import click.testing
 import pytest
@@ -98,7 +99,9 @@ def play(scenario: list[str], access: FakeAccess, socket: Path, directory: Path)
             inject(access, shlex.split(line[2:]))
         elif line.startswith("$ "):
             words = shlex.split(line[2:].replace("FOLDER", str(directory)))
-            result = runner.invoke(PROGRAMS[words[0]], words[1:])
+            # The fake nodes never confirm a quorum disk.
+            with mock.patch("cluster_cli.commands.nodes.quorum.CHANGE_S", 0):
+                result = runner.invoke(PROGRAMS[words[0]], words[1:])
             yield line
             yield from shown(result.output, directory)
             yield f"=> {result.exit_code}"

@@ -307,7 +307,7 @@ def _check_start(session: Session, node: str | None, *, is_special: bool) -> str
     is_here = node is None or node.casefold() in ({running.casefold()} if running else _local_names())
     if running and is_here:
         quorum = session.call(api.cluster.quorum())
-        may_restart = quorum.get("read_only_switch") or (is_special and not quorum["holds_quorum"])
+        may_restart = quorum.get("read_only_switch") or (is_special and recovery.loses_quorum(session))
         if not may_restart:
             state = "running and has quorum" if is_special else "running"
             message = f"The cluster service on node '{running}' is already {state}."

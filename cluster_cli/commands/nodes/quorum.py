@@ -111,10 +111,13 @@ def _await_change(session: Session) -> None:
     notes = [*session.client.notes]
     progress, reason = common.wait_for_outcome(session, "quorum change", (), session.limit_s(CHANGE_S))
     session.client.notes[:] = notes
-    if progress is not WaitState.DONE:
-        raise CommandFailed(
-            STATUS_PENDING, f"{reason} The change continues; this command has stopped waiting.", "failed"
-        )
+    if progress is WaitState.DONE:
+        return
+    message = f"{reason} The change continues; this command has stopped waiting."
+    if session.waits:
+        raise CommandFailed(STATUS_PENDING, message, "failed")
+    # The change is committed, which scripts of earlier releases know as success.
+    session.note(message)
 
 
 @change("quorum set-witness")

@@ -13,6 +13,7 @@ from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitStat
 
 REPAIR_S: Final = 300.0
 """How long a repair waits by default. The other nodes are declared down only after the longest possible lease."""
+LEASE_MARGIN_S: Final = 0.5
 NOT_READY: Final = "no-configuration"
 """The error of a service that has not read a configuration from its log yet."""
 _NO_SERVICE: Final = ("service-not-running", "connection-lost", "cannot-connect")
@@ -31,6 +32,16 @@ def confirm(session: Session, risk: str) -> None:
     """Require --force, /yes or an answer at the terminal."""
     session.refuse_unconfirmed_risks()
     session.accept_risks([risk])
+
+
+def loses_quorum(session: Session) -> bool:
+    """Return whether the node has no quorum once its present lease, which may be from dead nodes, has expired."""
+
+    def poll() -> WaitState:
+        return WaitState.PENDING if session.call(api.cluster.status())["holds_quorum"] else WaitState.DONE
+
+    lease_s = session.call(api.cluster.status())["lease_ms"] / 1000
+    return session.wait(poll, lease_s + LEASE_MARGIN_S) is WaitState.DONE
 
 
 def membership(session: Session) -> tuple[WaitState, str]:

@@ -120,6 +120,15 @@ def test_a_node_that_quorum_needs_is_not_safe_to_stop_and_a_down_node_is_evicted
     expect(page.locator("main [role=alert]").first).to_contain_text("NODE3")
 
 
+def test_a_down_node_is_replaced(console, page):
+    console.access.kill("NODE3")
+    open_node(page, "NODE3")
+    press(page, "Replace NODE3")
+    page.get_by_label("Type NODE3 to confirm").fill("NODE3")
+    page.get_by_role("dialog").get_by_role("button", name="Replace").click()
+    expect_text(page, "cluster join clj1-NODE3 --node NODE3", "dialog")
+
+
 def test_adding_a_node_shows_a_command_that_can_be_pasted(console, page):
     open_page(page, "Nodes")
     press(page, "Add node")
@@ -194,6 +203,7 @@ def test_the_witness_and_the_quorum_mode_are_changed(console, page):
     page.get_by_label("Disk", exact=True).fill("/dev/shared")
     press(page, "Review")
     expect_text(page, "cluster quorum set disk --path /dev/shared", "dialog")
+    console.access.confirms_quorum = True
     confirm(page)
     assert any(getattr(each, "quorum", None) for each, _ in console.access.executed)
 

@@ -22,7 +22,7 @@ import { addressList, analysis, problemsWhere, reasons, stateBadges, unknownCard
 
 const GROUPS_MAX = 200;
 const PARENT = ["Nodes", "#nodes"];
-const PROMINENT = ["Start", "Drain", "Pause", "Resume", "Stop", "Confirm down", "Evict"];
+const PROMINENT = ["Start", "Drain", "Pause", "Resume", "Stop", "Confirm down", "Replace", "Evict"];
 
 async function loadDetails(name) {
   const [[status], interfaces, devices, common, own, attributes] = await Promise.all([
