@@ -48,7 +48,10 @@ def test_a_repair_with_fixquorum_stays_in_the_unit(nodes: list[Host]) -> None:
     first, *others = nodes
     for host in reversed(nodes):
         host.sh("systemctl stop clussvc")
-    first.sh("cluster node /start /fixquorum")
+    # The terminal is lost while the request is open.
+    requested = "timeout 60 sh -c 'until test -S /var/lib/clussvc/start-request; do sleep .01; done'"
+    first.sh(f"setsid cluster node /start /fixquorum & {requested}; kill -HUP -$!")
+    wait(lambda: "started with fixquorum" in status(first), "the node is read-only")
     process = first.show("clussvc", "MainPID")
 
     assert "has the only vote" in first.sh("cluster /quorum:local /yes")
