@@ -192,6 +192,7 @@ nav:
           - decisions/timing-profiles.md
           - decisions/partial-faults.md
           - decisions/suspension.md
+          - decisions/autonomous-groups.md
           - decisions/waiting.md
           - decisions/fencing.md
           - decisions/replicated-log.md

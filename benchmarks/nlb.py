@@ -51,19 +51,19 @@ PROFILES: Final = ("fast", "lan", "loopback")
 Attempt = tuple[int, float, float, str | None]
 
 
-def crash(farm: Farm) -> None:
-    farm.lab[3].crash()
+def crash(farm: Farm, victim: int) -> None:
+    farm.lab[victim].crash()
 
 
-def process(farm: Farm) -> None:
-    os.kill(farm.host_process(farm.lab[3]), signal.SIGKILL)
+def process(farm: Farm, victim: int) -> None:
+    os.kill(farm.host_process(farm.lab[victim]), signal.SIGKILL)
 
 
-def stop(farm: Farm) -> None:
-    farm.nlb("stop", f"{VIP}:NODE3")
+def stop(farm: Farm, victim: int) -> None:
+    farm.nlb("stop", f"{VIP}:NODE{victim}")
 
 
-FAULTS: Final[dict[str, Callable[[Farm], None]]] = {fault.__name__: fault for fault in (crash, process, stop)}
+FAULTS: Final[dict[str, Callable[[Farm, int], None]]] = {fault.__name__: fault for fault in (crash, process, stop)}
 
 
 def repair(farm: Farm, fault: str) -> None:
@@ -75,7 +75,7 @@ def repair(farm: Farm, fault: str) -> None:
     farm.wait_converged("NODE1", "NODE2", "NODE3", "NODE4")
 
 
-def one_round(farm: Farm, fault: str, chance: random.Random) -> dict[str, Any]:
+def one_round(farm: Farm, fault: str, chance: random.Random, victim: int = 3) -> dict[str, Any]:
     """Inject one fault and return the results. Times are in seconds."""
     seen: dict[str, list[Attempt]] = {}
 
@@ -90,14 +90,17 @@ def one_round(farm: Farm, fault: str, chance: random.Random) -> dict[str, Any]:
         thread.start()
     time.sleep(FAULT_AFTER_S + chance.uniform(0, 0.5))
     fault_s = time.monotonic()
-    FAULTS[fault](farm)
+    FAULTS[fault](farm, victim)
+    host = farm.lab[victim].name
     done_s = time.monotonic()
     for thread in threads:
         thread.join()
     outages = [
-        outage for outage in (_outage(seen["impatient"], client, fault_s) for client in range(IMPATIENT)) if outage
+        outage
+        for outage in (_outage(seen["impatient"], client, fault_s, host) for client in range(IMPATIENT))
+        if outage
     ]
-    unaffected, lost, late = _losses(seen["patient"], fault_s)
+    unaffected, lost, late = _losses(seen["patient"], fault_s, host)
     return {
         "fault": fault,
         "command_s": round(done_s - fault_s, 3),
@@ -111,22 +114,22 @@ def one_round(farm: Farm, fault: str, chance: random.Random) -> dict[str, Any]:
     }
 
 
-def _outage(attempts: list[Attempt], client: int, fault_s: float) -> float | None:
-    """Return the outage of a client of NODE3, or None if the client belonged to another host."""
+def _outage(attempts: list[Attempt], client: int, fault_s: float, host: str) -> float | None:
+    """Return the outage of a client of that host, or None if the client belonged to another host."""
     answered = [
         (start_s + took_s, answer.strip())
         for number, start_s, took_s, answer in attempts
         if number == client and answer
     ]
     before = [name for end_s, name in answered if end_s < fault_s]
-    if before[-1:] != ["NODE3"]:
+    if before[-1:] != [host]:
         return None
     ends = [end_s for end_s, _ in answered]
     assert ends[-1] >= fault_s, f"client {client} got no answer after the fault; a busy machine also causes that"
     return max(later - earlier for earlier, later in pairwise(ends) if later >= fault_s)
 
 
-def _losses(attempts: list[Attempt], fault_s: float) -> tuple[int, int, int]:
+def _losses(attempts: list[Attempt], fault_s: float, host: str) -> tuple[int, int, int]:
     """Return the number of patient clients of the other hosts, and how many of their attempts were lost and late."""
     clients = {number for number, *_ in attempts}
     served = {
@@ -140,7 +143,7 @@ def _losses(attempts: list[Attempt], fault_s: float) -> tuple[int, int, int]:
         )
         for number in clients
     }
-    others = {number for number, name in served.items() if name and name != "NODE3"}
+    others = {number for number, name in served.items() if name and name != host}
     mine = [(answer, took_s) for number, _, took_s, answer in attempts if number in others]
     lost = sum(answer is None for answer, _ in mine)
     return len(others), lost, sum(answer is not None and took_s >= 0.2 for answer, took_s in mine)

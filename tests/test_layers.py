@@ -25,7 +25,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resource_manager", "global_update", "nlb", "groups", "core", "diagnostics",
-        "constraints", "api", "operations", "compat", "recovery",
+        "constraints", "api", "operations", "compat", "recovery", "autonomy",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -77,9 +77,10 @@ MAY_IMPORT = {
     "compat": {"resource_manager", "nlb", "global_update", "membership"},  # Old levels validate with their rules.
     "constraints": {"resource_manager"},
     "recovery": {"resource_manager", "constraints", "global_update", "membership", "quorum"},
-    "global_update": {"membership", "quorum", "resource_manager", "nlb", "constraints"},  # apply uses their rules.
+    "global_update": {"membership", "quorum", "resource_manager", "nlb", "constraints", "autonomy"},  # apply's rules.
+    "autonomy": {"global_update", "resource_manager", "nlb", "constraints"},
     "groups": {"membership", "quorum", "resource_manager", "global_update", "nlb", "constraints", "recovery"},
-    "core": {"membership", "quorum", "resource_manager", "global_update", "groups", "recovery"},
+    "core": {"membership", "quorum", "resource_manager", "global_update", "groups", "recovery", "autonomy"},
     "diagnostics": {
         "quorum",
         "operations",
@@ -90,6 +91,7 @@ MAY_IMPORT = {
         "nlb",
         "constraints",
         "recovery",
+        "autonomy",
         "api",
     },
     "api": {"groups", "diagnostics"},  # Their dataclasses declare some results.

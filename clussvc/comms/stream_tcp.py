@@ -120,6 +120,8 @@ class StreamCallbacks:
     on_join: Callable[[bytes], Awaitable[bytes]]
     is_evicted: Callable[[int], bool] = lambda node: False
     """Returns whether this node knows for certain that the given node was evicted."""
+    answer_unknown: Callable[[int], bytes] = lambda node: b""
+    """Returns the answer to any query of a node that is not a member, or nothing."""
     on_unknown: Callable[[int], None] = lambda node: None
     """Called when a node of this cluster connects that is neither known nor evicted."""
     on_evicted: Callable[[int], None] = lambda node: None
@@ -625,6 +627,8 @@ class StreamTransport:
             connection.write(EVICTED_REPLY)
         else:
             self._call.on_unknown(node_id)
+            if answer := self._call.answer_unknown(node_id):
+                connection.write(encode_frame(FrameKind.NODE_QUERY, answer))
         raise ClusterError("unknown-member", f"node {node_id} is no longer a member", remote=True)
 
     async def _serve_anonymous(self, connection: TlsConnection) -> None:

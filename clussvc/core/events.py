@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, unique
 
+from clussvc.autonomy.permits import PeersConsulted
 from clussvc.global_update.updates import Proposal, Update
 from clussvc.membership.connectivity import LinkStatus
 from clussvc.membership.heartbeat import ReceivedHeartbeat
@@ -234,6 +235,7 @@ Event = (
     | HealthProbed
     | ProcessesCounted
     | PeerMoved
+    | PeersConsulted
     | WitnessAnswered
     | WitnessChecked
     | StopRequested

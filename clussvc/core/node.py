@@ -12,6 +12,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``unfencing``     reconnecting this node through its fabric fence devices
 ``peers``         peer addresses, networks and interface reports
 ``resources``     resource monitors, their reports and the owned groups
+``autonomy``      the instances that run without quorum
 ``health``        node health and link diagnosis
 ``disks``         full data directories
 ``links``         partial network faults: handover and exclusion
@@ -26,7 +27,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 The phases of a node are defined in :mod:`clussvc.membership.admission`. Invariants:
 
 * Resources are started only in MEMBER, under an assignment read from the log, and while the lease is valid. The lease
-  is checked against the current time before every event.
+  is checked against the current time before every event. Autonomous instances are exempt from all three.
 * A NodeUp counts only if the lease has had no gap since this node requested it. The node then cannot have been declared
   down in between, so what it reads from the log afterwards is not superseded by a NodeDown that it has yet to read.
 * The node requests admission only after every monitor has confirmed that nothing from an earlier incarnation runs.
@@ -38,6 +39,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import assert_never
 
+from clussvc.autonomy.permits import PeersConsulted
 from clussvc.core.actions import Action, FenceSelf, PeerAddress, PrepareLastWill, Propose, Reply, SwitchLog, UseTiming
 from clussvc.core.commands import CommandChecks
 from clussvc.core.context import NodeContext
@@ -242,7 +244,7 @@ class NodeCore:
         times = (
             context.admission.until_ms,
             # Ignore the retry deadline outside MEMBER: nothing would clear it, and the loop would spin.
-            self._resources.groups.next_ms if member else None,
+            self._resources.groups.next_ms if member or self._runs_alone else None,
             self._resources.next_ms if member else None,
             self._quorum.seek_at_ms,
             self._resources.suspended.next_ms,
@@ -270,7 +272,11 @@ class NodeCore:
     @property
     def holds_nothing(self) -> bool:
         """Whether every monitor has confirmed that no resource is left on this node."""
-        return self._resources.holds_nothing
+        return self._resources.holds_nothing and not self._resources.runs_autonomously
+
+    @property
+    def _runs_alone(self) -> bool:
+        return bool(self._resources.autonomy.held) and not self._context.admission.active
 
     @property
     def phase(self) -> NodePhase:
@@ -331,6 +337,7 @@ class NodeCore:
             running=self._health.links.matrix.alive,
             resources=self._resources.groups.views(now_ms),
             suspended=self._resources.suspended.views(now_ms),
+            held=self._resources.autonomy.views(self._resources.groups),
             witness_problem=quorum.witness_problem,
             witness_tie=quorum.witness_tie(now_ms),
             disk_problem=quorum.access.disk_problem,
@@ -390,7 +397,8 @@ class NodeCore:
         if resources.held_back:
             return "it has not been unfenced yet"
         # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
-        if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
+        is_clean = all(monitor.ready and not monitor.undoing for monitor in monitors.states)
+        if groups is None or not is_clean or not context.proposals.idle or resources.report_due:
             return "it has operations in progress"
         until_ms = min(self._quorum.until_ms(), *(each.fed_until_ms for each in monitors.states))
         if not self._heartbeats.sender.refresh_leases(context.timing, now_ms) or until_ms < now_ms + LEASE_LEFT_MS:
@@ -461,6 +469,8 @@ class NodeCore:
                 self._timing.measure_processes(event.count)
             case PeerMoved():
                 self._network.peer_moved(event)
+            case PeersConsulted():
+                self._resources.peers_consulted(event)
             case WitnessAnswered():
                 self._quorum.witness_answered(event)
             case WitnessChecked():
@@ -559,8 +569,7 @@ class NodeCore:
         self._quorum.apply_settings(config.quorum)
         self._network.apply_config(before, config)
         self._coordinator.apply_config(config)
-        if context.admission.active:
-            self._resources.apply_config(config)
+        self._resources.apply_config(config)
 
     def _switch_log(self, config: Config, initial_snapshot: bytes) -> None:
         """Leave the current log for that of the new quorum (docs/decisions/change-of-quorum.md)."""
@@ -688,10 +697,9 @@ class NodeCore:
         """
         context = self._context
         suspend = suspend and self._resources.can_suspend and not context.admission.stop_wanted
+        scope = "the resources that need quorum" if self._resources.autonomy.held else "all its resources"
         action = "suspending or terminating" if suspend else "terminating"
-        context.log(
-            "node.releasing", f"{context.name} is {action} all its resources: {reason}.", 1177, Severity.WARNING
-        )
+        context.log("node.releasing", f"{context.name} is {action} {scope}: {reason}.", 1177, Severity.WARNING)
         self._outages.begin(reason, self._timing.stalled_from_ms)
         context.admission.released(reason, context.now_ms + context.timing.release_budget_ms)
         self._resources.end_incarnation(reason, suspend=suspend, stalled_from_ms=self._timing.stalled_from_ms)
@@ -701,13 +709,15 @@ class NodeCore:
     def _advance_phase(self) -> None:
         """Finish or time out the clean-up after an incarnation, and request admission when the node is ready."""
         context, admission, monitors = self._context, self._context.admission, self._resources.monitors
+        if context.config is not None and self._runs_alone:
+            self._resources.step_groups(context.config)
         clean = monitors.clean
         if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_act:
             # A monitor that is still starting runs nothing, however long that takes, so it is no reason to self-fence.
             context.actions.append(FenceSelf(reason=overdue))
         if clean and admission.cleaning_up:
             if admission.stop_wanted:
-                self._stop.finish("all resources are terminated")
+                self._stop.finish_without_membership()
                 return
             admission.cleaned()
             if self._health.own.withdrawn:

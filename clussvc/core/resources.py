@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import assert_never
 
+from clussvc.autonomy.permits import PeersConsulted
 from clussvc.core.actions import FenceSelf, LogRecord
+from clussvc.core.autonomy import Autonomy
 from clussvc.core.context import NodeContext
 from clussvc.core.events import MonitorReported, ResourcesReported
 from clussvc.global_update.apply.suspension import overlap_record
@@ -55,6 +57,7 @@ from clussvc.model.reports import Report, Severity
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
 from clussvc.resource_manager.checkpoints import is_checkpoint
+from clussvc.resource_manager.monitor_pool import is_autonomous
 from clussvc.resource_manager.monitor_session import MonitorSession, ResourcesReleased, log_record_of
 from clussvc.resource_manager.property_changes import PropertyChanges
 
@@ -97,10 +100,11 @@ class LocalResources:
         self._overlaps: SuspensionQueue[Overlap] = SuspensionQueue()
         self._lease_until_ms: int | None = None
         """The latest known expiry of this incarnation's lease."""
-        self.groups = self._no_groups()
+        self.groups = OwnedGroups(context.node, self._failures, self.monitors.isolated, self.suspended)
         self._properties = PropertyChanges()
         self._sync_sets = SyncSetProposals(context.node)
         self._notices = NoticeQueue(context.node)
+        self.autonomy = Autonomy(context, self.monitors, self._notices)
         self.report_due = False
         self._unanswered: tuple[RequestId, int] | None = None
         """The latest attempt to report states, and the time of the first one that the log has not answered."""
@@ -116,9 +120,6 @@ class LocalResources:
         """Whether a peer has become reachable again, and the monitors have yet to be notified."""
         self.update_monitors()
 
-    def _no_groups(self) -> OwnedGroups:
-        return OwnedGroups(self._context.node, self._failures, self.monitors.isolated, self.suspended)
-
     @property
     def next_ms(self) -> int | None:
         """When a delayed proposal is due."""
@@ -128,26 +129,40 @@ class LocalResources:
 
     @property
     def holds_nothing(self) -> bool:
-        """Whether every monitor has confirmed that no resource runs on this node. Suspended ones do not count."""
+        """Whether every monitor has confirmed that no resource runs on this node. Suspended and autonomous ones do
+        not count.
+        """
         return self.monitors.clean and not self.monitors.may_run
+
+    @property
+    def runs_autonomously(self) -> bool:
+        """Whether a resource of an autonomous instance may be running."""
+        return any(map(is_autonomous, self.groups.monitors_in_use()))
 
     # --- incarnations -----------------------------------------------------------------------------------------------
 
     def begin_incarnation(self, config: Config) -> None:
         """Start afresh from the assignments in ``config``."""
-        self.groups = self._no_groups()
+        self.groups = self.groups.successor()
         self.suspended.recheck()
         self._lease_until_ms = None
         self._queue_overlaps(config)
         self.apply_config(config)
 
     def apply_config(self, config: Config) -> None:
-        """Follow the assignments of a new configuration. The node must be active."""
+        """Follow the assignments of a new configuration."""
         if self._context.admission.membership_end_reason(self._context.member):
             # Afterwards it is no longer known which groups were running.
             self.declared_down()
-        self.groups.update_config(config)
+        self.autonomy.follow(config, self.groups)
         self.report_due = True
+
+    def peers_consulted(self, event: PeersConsulted) -> None:
+        """Start or stop autonomous instances according to what the peers know."""
+        context = self._context
+        if context.config is not None and not context.admission.active and event != self.autonomy.held.consulted:
+            self.autonomy.held.consulted = event
+            self.autonomy.follow(context.config, self.groups)
 
     def hold_back(self, held_back: bool) -> None:
         """Forbid or allow starts and resumptions. They may be forbidden only while nothing runs."""
@@ -164,7 +179,9 @@ class LocalResources:
         for name in self.monitors.harmless:
             self._releases.released(name, min(lease_ended_ms, context.now_ms))
         self.monitors.end_restart_pauses(context.now_ms)
-        self.groups = self._no_groups()
+        self.groups = groups.successor()
+        if context.config is not None:
+            self.autonomy.follow(context.config, self.groups)
         if suspend:
             assert context.config is not None
             suspensions = list(groups.suspensions(reason, context.now_ms))
@@ -225,7 +242,9 @@ class LocalResources:
             return
         for resource in sorted(resources.keys() & config.resources.keys()):
             group = config.groups[config.resources[resource].group]
-            self._releases.expect(group, resources.values(), since_ms, LEFTOVERS)
+            if not group.autonomous:
+                leased = (monitor for monitor in resources.values() if not is_autonomous(monitor))
+                self._releases.expect(group, leased, since_ms, LEFTOVERS)
 
     def _expect_release(self, due_ms: int, cause: str) -> None:
         for running in (*self.groups.suspensions(cause, self._context.now_ms), *self.suspended.resuming()):
@@ -291,8 +310,7 @@ class LocalResources:
         context, name, report = self._context, event.monitor, event.report
         match report:
             case MonitorStarted():
-                member = context.phase is NodePhase.MEMBER
-                context.actions.append(self.monitors.handle_started(name, context.now_ms, member=member))
+                self._monitor_started(name)
             case EverythingTerminated():
                 self._everything_terminated(name, report)
             case CrashCleanupFinished():
@@ -321,6 +339,8 @@ class LocalResources:
                 self._sync_sets.add_request(name, report)
             case ReplicaStatusReported():
                 self._sync_sets.add_status(report)
+            case WarningChanged() if context.config and self.autonomy.withholds(report, context.config):
+                pass
             case WarningChanged() | EventReported() | ReloadFailed():
                 if context.config is not None:
                     self._notices.add(report, context.config)
@@ -330,6 +350,16 @@ class LocalResources:
             case _:
                 assert_never(report)
         return ""
+
+    def _monitor_started(self, name: str) -> None:
+        context = self._context
+        member = context.phase is NodePhase.MEMBER
+        context.actions.append(self.monitors.handle_started(name, context.now_ms, member=member))
+        if is_autonomous(name):
+            context.actions.append(self.monitors.grant_endless_lease(name, context.now_ms))
+
+    def _runs_groups(self, monitor: str) -> bool:
+        return self._context.admission.active or is_autonomous(monitor)
 
     def _deadman_fired(self, name: str) -> str:
         """Handle a monitor that terminated everything on its own. It starts nothing until the core acknowledges."""
@@ -349,14 +379,15 @@ class LocalResources:
         if report.left:
             known = context.config.resources if context.config else {}
             left = ", ".join(known[key].name if key in known else key for key in report.left)
-            context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
+            if not is_autonomous(name):
+                context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
             # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
             return
         self._releases.released(name, context.now_ms)
         if context.config is not None:
             self.unsuspendable.monitor_answered(context.config, self.suspended.kept(name), report, context.now_ms)
         self.suspended.monitor_answered(name, report)
-        if self.monitors.take_crash_flag(name) and context.admission.active:
+        if self.monitors.take_crash_flag(name) and self._runs_groups(name):
             self.groups.monitor_cleaned(name, report.undoing, context.now_ms)
             self.report_due = True
         self.groups.mark_all_dirty()
@@ -368,7 +399,7 @@ class LocalResources:
         if report.resource in self.suspended:
             if not report.trouble:
                 self.suspended.resource_gone(report.resource)
-        elif self._context.admission.active:
+        elif self._runs_groups(name):
             self.groups.cleanup_finished(report.resource, report.trouble, self._context.now_ms)
             self.report_due = True
 
@@ -378,7 +409,7 @@ class LocalResources:
         if death is None:
             return
         self.suspended.monitor_died(name, death.reason)
-        if context.admission.active:
+        if self._runs_groups(name):
             self.groups.monitor_died(name, death.reason, context.now_ms)
             self.report_due = True
         message = f"{death.reason[0].upper()}{death.reason[1:]}; starting a new one."
@@ -408,8 +439,7 @@ class LocalResources:
     def step(self, config: Config) -> None:
         """Drive the owned groups towards their desired state, and propose what the resources have reported."""
         self._release_at_ms = None
-        if self.groups.has_work(self._context.now_ms):
-            self._step_groups(config)
+        self.step_groups(config)
         if self.report_due:
             # This follows the step, so that an immediate restart after a failure does not wait for a new monitor.
             self._context.actions += self.monitors.replace_idle(self.groups, self._context.now_ms)
@@ -428,11 +458,22 @@ class LocalResources:
         if (notice := self._notices.first) is not None:
             self._notices.request = self._context.propose("notice", notice, request=self._notices.request)
 
+    def step_groups(self, config: Config) -> None:
+        """Drive the groups. On a node that is not a member, those are only the autonomous instances."""
+        if self.groups.has_work(self._context.now_ms):
+            self._step_groups(config)
+        if self.autonomy.held and self.autonomy.step(config, self.groups):
+            self._step_groups(config)
+
+    def _is_ready(self, resource: ResourceId) -> bool:
+        needs_wait = self.held_back or self._context.phase is not NodePhase.MEMBER
+        if needs_wait and not is_autonomous(self.groups.monitor_of(resource)):
+            return False
+        return self.monitors.ready(resource, self.groups, self._context.now_ms)
+
     def _step_groups(self, config: Config) -> None:
         context, groups, monitors, now_ms = self._context, self.groups, self.monitors, self._context.now_ms
-        wanted = groups.step(
-            now_ms, ready=lambda resource: not self.held_back and monitors.ready(resource, groups, now_ms)
-        )
+        wanted = groups.step(now_ms, ready=self._is_ready)
         if monitors.start_needed:
             context.actions += monitors.start(now_ms)
         if wanted.migrating:
@@ -441,7 +482,8 @@ class LocalResources:
             context.actions += monitors.dispatch(wanted.commands, wanted.respecified, groups, now_ms)
         if wanted.commands:
             self.report_due = True
-            started = (each.resource for each in wanted.commands if isinstance(each, BringOnline))
+            started = [each.resource for each in wanted.commands if isinstance(each, BringOnline)]
+            self.autonomy.starting(started, config)
             self._notices.starting(started, config)
         self.report_due |= wanted.report_due
         if wanted.stable:

@@ -40,6 +40,7 @@ class StopSequence:
         self._context, self._quorum, self._resources = context, quorum, resources
         self._leave_by_ms: int | None = None
         self._began_ms: int | None = None
+        self._exit_by_ms: int | None = None
         self._check_at_ms = 0
         self._gave_up = False
 
@@ -78,6 +79,19 @@ class StopSequence:
                 context.actions.append(FenceSelf(reason="resources were not terminated while the service stopped"))
             self.finish("some resources could not be terminated")
 
+    def finish_without_membership(self) -> None:
+        """Exit once the autonomous instances have stopped. Their monitors terminate whatever takes too long."""
+        now_ms = self._context.now_ms
+        self._context.admission.until_ms = None  # All that needs quorum has stopped, so nothing calls for self-fencing.
+        if self._exit_by_ms is None or self._is_stopping_locally():
+            self._exit_by_ms = now_ms + TERMINATE_TIMEOUT_MS
+        if not self._resources.runs_autonomously or now_ms >= self._exit_by_ms:
+            self.finish("all resources are terminated")
+
+    def _is_stopping_locally(self) -> bool:
+        running = self._resources.groups.running().values()
+        return any(local.state is ResourceState.OFFLINE_PENDING and not local.terminating for local in running)
+
     def finish(self, reason: str) -> None:
         """Exit the service, releasing the quorum disk first if no resources are left."""
         self._context.admission.ended()
@@ -105,8 +119,7 @@ class StopSequence:
         context, config = self._context, self._context.config
         assert config is not None
         self._began_ms = context.now_ms if self._began_ms is None else self._began_ms
-        running = self._resources.groups.running().values()
-        if any(local.state is ResourceState.OFFLINE_PENDING and not local.terminating for local in running):
+        if self._is_stopping_locally():
             return True
         # The log has no states of deleted resources.
         if context.now_ms < self._began_ms + sum(each.pending_timeout_ms for each in config.deleted.values()):
@@ -131,6 +144,8 @@ class StopSequence:
         config = self._context.config
         assert config is not None
         if any(config.all_stopping or each.node == self._context.node for each in config.deleted.values()):
+            return True
+        if self._resources.autonomy.held:
             return True
         if config.all_stopping:
             return any(group.owned is not None for group in config.groups.values())

@@ -11,7 +11,8 @@
 | Online | it has failed, and maintenance mode prevents the restart | Failed |
 | Pending or Offline | it has used up its restarts, has failed again, and has not been online since | Failed |
 
-Resources that their node may still be stopping are Offline Pending instead of Offline.
+Resources that their node may still be stopping are Offline Pending instead of Offline. Autonomous instances do
+not stop with the lease: they have their local state on this node, and are Unknown on others.
 
 The result is for display only. Decisions always use the log.
 """
@@ -20,6 +21,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.autonomy.observation import with_held_instances
 from clussvc.compat.details import is_clean_stop, is_crash_loop
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Node, Resource
@@ -107,7 +109,8 @@ def nodes_without_lease(config: Config, view: LiveView) -> list[NodeId]:
 def observed(config: Config, view: LiveView) -> Config:
     """Return the configuration with observed resource states; the same object if the log is right."""
     if not is_current(view):
-        return with_resources(config, (_without_quorum(config, each, view) for each in config.resources.values()))
+        stopped = with_resources(config, (_without_quorum(config, each, view) for each in config.resources.values()))
+        return with_held_instances(stopped, view)
     changed = {
         each.id: failed
         for each in config.resources.values()
@@ -120,7 +123,8 @@ def observed(config: Config, view: LiveView) -> Config:
         state = ResourceState.OFFLINE_PENDING if view.peers[node].cleaning_up else ResourceState.OFFLINE
         for group in config.groups_owned_by(node):
             running = (each for each in config.resources_of(group.id) if each.state is ResourceState.ONLINE)
-            changed |= {each.id: replace(each, state=state, since_ms=0) for each in running}
+            shown = ResourceState.UNKNOWN if group.autonomous else state
+            changed |= {each.id: replace(each, state=shown, since_ms=0) for each in running}
     unknown = unreachable_nodes(config, view)
     if view.leaderless:
         unknown |= config.nodes.keys() - released - {view.node}

@@ -74,8 +74,10 @@ class Loss:
     def interrupts(self, group: Group) -> bool:
         """Return whether an owned group should run, and no other instance of it would go on serving."""
         config = self._config
-        siblings = config.instances_of(group.instance_of) if group.instance_of and self._quorum_holds else ()
+        siblings = config.instances_of(group.instance_of) if group.instance_of else ()
         for sibling in siblings:
+            if not (self._quorum_holds or sibling.autonomous):
+                continue
             states = {resource.state for resource in started_resources(config, sibling)}
             if not self._is_affected(sibling) and states == {ResourceState.ONLINE}:
                 return False

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 NODES: Final = {
-    "no-quorum": "The answering node has no quorum and runs no groups.",
+    "no-quorum": "The answering node has no quorum, and runs only the groups that need none.",
     "not-a-member": "The answering node has quorum, but has not joined yet.",
     "quorum-tie": "One of two nodes is silent, and the tie is not decided.",
     "quorum-expires": "Quorum ends with the last lease from a stopped node.",
@@ -100,6 +100,8 @@ LOAD_BALANCING: Final = {
     "nlb-not-converged": "A host does not converge with the others.",
     "nlb-settings-differ": "A host runs with other settings than the serving hosts.",
     "nlb-team-incomplete": "A member of a host's team does not serve.",
+    "nlb-needs-quorum": "The farm stops without quorum, although some of its hosts could go on.",
+    "nlb-without-quorum": "The farm serves without quorum, and cannot be changed meanwhile.",
     "nlb-unknown": "The node that reports on the farm has no quorum.",
 }
 

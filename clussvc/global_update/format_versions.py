@@ -146,6 +146,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "SetSelfFencing": 16,
     "ReportSelfFencing": 16,
     "AdoptDefaults": 16,
+    "ReportAutonomousRun": 16,
     "EndWaits": 16,
 }
 """The format version that introduced each later update, by tag."""
@@ -185,7 +186,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *later_fields("group"),
         *("network_failovers", "tenure", "awaits_owner", "start_ms"),
         *("separation_pending", "wait", "wait_since_ms", "may_resume", "dependency_moves"),
-        *("revisions", "revision_files", "rollout", "failover_delay_was_set", "measured_wait_ms"),
+        *("revisions", "revision_files", "rollout", "failover_delay_was_set", "measured_wait_ms", "autonomous"),
     ),
     "Resource": (
         *later_fields("resource"),

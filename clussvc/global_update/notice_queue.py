@@ -14,6 +14,7 @@ from typing import Final
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.updates import (
+    ReportAutonomousRun,
     ReportNodeFault,
     ReportReloadFailure,
     ReportResourceEvent,
@@ -42,7 +43,9 @@ STABLE_PER_ENTRY_MAX: Final = 500
 VALUES_LENGTH_MAX: Final = 100_000
 """The combined length of rejected and last good values that is certain to fit into one log entry."""
 
-NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesStable | ReportStops
+NoticeUpdate = (
+    SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesStable | ReportStops | ReportAutonomousRun
+)
 
 
 class NoticeQueue:
@@ -94,6 +97,11 @@ class NoticeQueue:
         if text and allowed_at_level(config, event := ReportNodeFault(node=self._node, because=because)):
             self._waiting.append(event)
 
+    def append(self, update: NoticeUpdate) -> None:
+        """Queue a notice of the service itself."""
+        if len(self._waiting) < QUEUE_MAX:
+            self._waiting.append(update)
+
     def _update(self, notice: ResourceNotice, info: TypeDeclaration, text: str) -> NoticeUpdate:
         resource, node = notice.resource, self._node
         if isinstance(notice, WarningChanged):
@@ -113,7 +121,7 @@ class NoticeQueue:
         for each in resources:
             if each in self._warned or (each in config.resources and config.resources[each].warnings):
                 self._warned.discard(each)
-                self._waiting.append(SetResourceWarning(resource=each, node=self._node, key="", text=""))
+                self.append(SetResourceWarning(resource=each, node=self._node, key="", text=""))
 
     def report_stable(self, changes: Mapping[ResourceId, int]) -> None:
         """Queue a report that resources have run with new values, merging reports into as few entries as possible."""

@@ -75,7 +75,13 @@ def _built_in(data: MetricsInput) -> Iterator[Metric]:
     yield from health_families(data.assessment)
     yield from replication_families(data.assessment, known=can_act(data.view))
     yield from connection_families(data.config.name, data.connections)
-    yield from farm_families(data.config, known=can_act(data.view))
+    if data.config.level >= 4:
+        # A running release 0.4.0 loads this module late, and lacks what that one imports.
+        from clussvc.metrics.farms import observed_farm_families
+
+        yield from observed_farm_families(data.config, data.view, is_current=can_act(data.view))
+    else:
+        yield from farm_families(data.config, known=can_act(data.view))
     yield from host_families(data.config.name, data.balancers)
 
 

@@ -274,6 +274,9 @@ class Group:
     group_type: str = FAILOVER_TYPE
     max_instances: int = 0
     """The maximum number of instances of a parallel group; 0 means one on every possible owner."""
+    quorum_required: str = "auto"
+    autonomous: bool = False
+    """The group runs without quorum. An instance has the value that its parent had when it was assigned."""
     instance_of: GroupId | None = None
     """The parallel group that this group is an instance of, or None."""
     instance: int = 0

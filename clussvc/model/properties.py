@@ -58,15 +58,16 @@ PROPERTY_NAME_LENGTH_MAX = 255
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
 
-StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile"]
+StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag"]
 """How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, as seconds with -1 for
-``auto`` and -2 for ``measured``, or as a Timing.
+``auto`` and -2 for ``measured``, as a Timing, or as one of the strings ``0``, ``1`` and ``auto``.
 """
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
 """The value of a common property as the configuration stores it."""
 
 _UNIT_NAMES = {"ms": " milliseconds", "s": " seconds", "min": " minutes", "h": " hours"}
+_FLAG_WORDS = dict.fromkeys(("0", "no", "false", "off"), "0") | dict.fromkeys(("1", "yes", "true", "on"), "1")
 _NUMBER = re.compile(r"[+-]?(?:0[xX][0-9a-fA-F]{1,16}|[0-9]{1,20})")
 
 
@@ -336,6 +337,18 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         maximum=INSTANCES_MAX,
         inherited=False,
         doc="The maximum number of instances of a parallel group; 0: one on every possible owner.",
+    ),
+    PropertyDef(
+        name="QuorumRequired",
+        kind="S",
+        attribute="quorum_required",
+        default="auto",
+        choices=("auto", "0", "1"),
+        form="auto-flag",
+        level=4,
+        inherited=False,
+        doc="0: the instances of this parallel group share nothing, and run without quorum. auto: 0 for a load-balanced"
+        " farm without a disk, floating address or replica, otherwise 1.",
     ),
     PropertyDef(
         name="FailbackDelay",
@@ -678,6 +691,8 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
         return _convert_number(definition, value)
     if definition.form == "delay":
         return _convert_delay(definition, value, LEVEL_MAX)
+    if definition.form == "auto-flag":
+        value = _FLAG_WORDS.get(str(value).strip().lower(), value)
     if definition.kind == "M":
         values = (value,) if isinstance(value, str) and value else value
         if values == "":

@@ -86,6 +86,16 @@ class LocalResourceView:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class HeldResourceView:
+    """The state of a resource that runs on this node with or without quorum."""
+
+    state: ResourceState
+    detail: str = ""
+    warnings: Mapping[str, str] = field(default_factory=dict)
+    """The changes to its recorded warnings. An empty text clears one."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SuspensionView:
     """A group that this node holds suspended. Other nodes cannot know about it."""
 
@@ -134,6 +144,8 @@ class LiveView:
     """Those nodes, and the nodes that they hear."""
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
     suspended: Mapping[GroupId, SuspensionView] = field(default_factory=dict)
+    held: Mapping[ResourceId, HeldResourceView] = field(default_factory=dict)
+    """The resources of this node's autonomous instances."""
     witness_problem: str | None = None
     """Why this node cannot reach the witness. Empty if it can; None if there is no witness or it was not
     checked yet.

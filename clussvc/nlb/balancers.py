@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.port_rule import PortRule, parse_rule
-from clussvc.nlb.config.properties import AGREED_PROPERTIES, PLANNED_DRAIN_S, TYPE_NAME, list_property, team_id
+from clussvc.nlb.config.properties import (
+    AGREED_PROPERTIES,
+    PLANNED_DRAIN_S,
+    RESTART_PROPERTIES,
+    TYPE_NAME,
+    list_property,
+    team_id,
+)
 from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
 from clussvc.nlb.host_warnings import SETTINGS, is_host_warning
 
@@ -93,13 +101,25 @@ def _serving(config: Config, group: Group) -> Iterator[Resource]:
         return
     node = config.node_name(group.owned).casefold()
     for each in config.resources_of(group.id):
-        if each.type == TYPE_NAME and each.state is ResourceState.ONLINE and each.persistent_state:
-            admin_states = {
-                name.casefold(): state
-                for name, state in parse_admin_states(list_property(each.private, "HostStates"))[0].items()
-            }
-            if admin_states.get(node, AdminState()).host is HostAdminState.STARTED:
-                yield each
+        is_online = each.type == TYPE_NAME and each.state is ResourceState.ONLINE and each.persistent_state
+        if is_online and not is_stopped_host(each, node):
+            yield each
+
+
+def is_stopped_host(resource: Resource, node: str) -> bool:
+    """Return whether the resource is a farm whose host on that node was stopped, drained or suspended by command."""
+    if resource.type != TYPE_NAME:
+        return False
+    admin_states, _ = parse_admin_states(list_property(resource.private, "HostStates"))
+    own = (state for name, state in admin_states.items() if name.casefold() == node.casefold())
+    return next(own, AdminState()).host is not HostAdminState.STARTED
+
+
+def settings_fixed_at_start(resource: Resource) -> Mapping[str, PropertyValue]:
+    """Return the private properties of a resource, without those that a running host takes over by itself."""
+    if resource.type != TYPE_NAME:
+        return resource.effective_private
+    return {name: value for name, value in resource.private.items() if name in RESTART_PROPERTIES}
 
 
 def rules_following(config: Config, followed: Resource) -> list[tuple[Resource, PortRule]]:

@@ -5,6 +5,8 @@ because a predecessor of the same name may have left processes or addresses behi
 it has replied. While the node is a member, the reply may arrive before the cleanup is complete and name the resources
 that are still being cleaned up; only those must wait. If all monitors are clean, nothing of an earlier incarnation runs
 on this node. The node asserts this when it asks to be admitted (rule R2).
+
+Autonomous groups have monitors of their own. Those outlive incarnations, and count for none of this.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ DEFAULT_MONITOR = ""
 """Name of the monitor shared by the resources of built-in types that do not have a separate one."""
 
 PACKAGE_PREFIX = "package-"
+AUTONOMOUS_PREFIX = "autonomous"
 NAME_LENGTH_MAX = 36
 """A monitor's name is that of its directory, which may hold sockets. A resource id, the other kind, is this long."""
 
@@ -56,6 +59,16 @@ def package_monitor(package: str) -> str:
         return name
     suffix = f"-{zlib.crc32(package.encode()):08x}"
     return name[: NAME_LENGTH_MAX - len(suffix)] + suffix
+
+
+def autonomous_monitor(monitor: str) -> str:
+    """Return the name of the monitor that takes the place of ``monitor`` for autonomous groups."""
+    return f"{AUTONOMOUS_PREFIX}-{zlib.crc32(monitor.encode()):08x}" if monitor else AUTONOMOUS_PREFIX
+
+
+def is_autonomous(monitor: str) -> bool:
+    """Return whether a monitor runs autonomous groups."""
+    return monitor.startswith(AUTONOMOUS_PREFIX)
 
 
 @dataclass(slots=True)
@@ -133,6 +146,10 @@ class MonitorPool:
 
     def __iter__(self) -> Iterator[MonitorState]:
         return iter(self._monitors.values())
+
+    def leased(self) -> list[MonitorState]:
+        """Return the monitors that depend on the node's quorum."""
+        return [monitor for monitor in self if not is_autonomous(monitor.name)]
 
     def get(self, name: str) -> MonitorState | None:
         """Return the monitor of that name, or None."""
@@ -237,12 +254,12 @@ class MonitorPool:
     @property
     def may_run(self) -> bool:
         """True if something started by this node's monitors may still be running; see ``MonitorState.may_run``."""
-        return any(monitor.may_run or monitor.undoing for monitor in self)
+        return any(monitor.may_run or monitor.undoing for monitor in self.leased())
 
     @property
     def clean(self) -> bool:
         """True if every monitor runs and has confirmed that nothing of an earlier incarnation is left."""
         for monitor in self._monitors.values():
-            if not monitor.ready or monitor.undoing:
+            if (not monitor.ready or monitor.undoing) and not is_autonomous(monitor.name):
                 return False
         return bool(self._monitors)

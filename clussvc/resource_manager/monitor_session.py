@@ -53,8 +53,12 @@ from clussvc.resource_manager.monitor_pool import (
     MonitorPool,
     MonitorState,
     SavedMonitors,
+    is_autonomous,
     package_monitor,
 )
+
+ENDLESS_LEASE_MS = 100 * 365 * 86_400_000
+"""The lease of an autonomous monitor. It still terminates everything when the service exits."""
 
 Kept = Callable[[str], tuple[ResourceId, ...]]
 """Returns the resources that the monitor of that name should hold suspended."""
@@ -130,6 +134,7 @@ class MonitorSession:
         self._wants_separate: set[ResourceId] = set()
         """The resources of the most recent configuration."""
         self._separate: frozenset[str] = frozenset()
+        self._autonomous: frozenset[str] = frozenset()
         self._types: object = None
         self._package_monitors: dict[str, str] = {}
         """The monitor of each type in use that comes from a package, by the type's case-folded name."""
@@ -153,7 +158,7 @@ class MonitorSession:
     @property
     def may_act(self) -> bool:
         """Like ``may_run``, without the leftovers that the service has made harmless. They need no self-fencing."""
-        return any((each.may_run or each.undoing) and each.name not in self.harmless for each in self._pool)
+        return any((each.may_run or each.undoing) and each.name not in self.harmless for each in self._pool.leased())
 
     @property
     def isolated(self) -> Collection[ResourceId]:
@@ -198,6 +203,12 @@ class MonitorSession:
         for name in sorted({*self._separate, *self._package_monitors.values()}):
             self._pool.ensure(name, now_ms)
 
+    def keep_autonomous(self, names: Iterable[str], now_ms: int) -> None:
+        """Start and keep the monitors of the autonomous instances that this node holds."""
+        self._autonomous = frozenset(names)
+        for name in sorted(self._autonomous):
+            self._pool.ensure(name, now_ms)
+
     @property
     def has_timers(self) -> bool:
         """False if :meth:`start` and :meth:`retry_terminate` have nothing to do at any time."""
@@ -213,6 +224,7 @@ class MonitorSession:
         if len(self._pool) == 1:
             return []
         kept = {DEFAULT_MONITOR, *self._separate, *self._package_monitors.values(), *self._pool.isolated}
+        kept |= self._autonomous
         idle = [m.name for m in self._pool if m.ready and not m.undoing and m.name not in kept]
         used = owned.monitors_in_use() if idle else set()
         unused = [name for name in idle if name not in used]
@@ -248,7 +260,15 @@ class MonitorSession:
         Otherwise the cleanup must finish completely, because the node has to confirm that it runs nothing.
         """
         monitor = self._pool.handle_started(name, now_ms)
-        return _terminate(monitor, "a new monitor cleans up after its predecessor", piecemeal=member)
+        piecemeal = member or is_autonomous(name)
+        return _terminate(monitor, "a new monitor cleans up after its predecessor", piecemeal=piecemeal)
+
+    def grant_endless_lease(self, name: str, now_ms: int) -> CommandMonitor:
+        """Return the only lease that an autonomous monitor gets."""
+        monitor = self._pool.get(name)
+        assert monitor is not None
+        monitor.fed_until_ms = now_ms + ENDLESS_LEASE_MS
+        return CommandMonitor(monitor=name, command=LeaseExtended(until_ms=monitor.fed_until_ms, budget_ms=0))
 
     def handle_terminated(self, name: str, report: EverythingTerminated, now_ms: int) -> bool:
         """Handle the reply to TerminateEverything. Returns False if the reply is stale."""
@@ -321,11 +341,11 @@ class MonitorSession:
     # --- Commands to monitors -----------------------------------------------------------------------------------------
 
     def terminate_everything(self, reason: str, kept: Kept, *, only: str | None = None) -> list[CommandMonitor]:
-        """Return commands that terminate everything in all monitors, or in the one named ``only``.
+        """Return commands that terminate everything that needs quorum: in all monitors, or in the one named ``only``.
 
         ``kept`` returns the resources that a monitor should suspend instead.
         """
-        targets = [monitor for monitor in self._pool if monitor.started and only in (None, monitor.name)]
+        targets = [monitor for monitor in self._pool.leased() if monitor.started and only in (None, monitor.name)]
         for monitor in targets:
             self._pool.new_ticket(monitor)
         return [_terminate(monitor, reason, keep=kept(monitor.name)) for monitor in targets]
@@ -454,6 +474,8 @@ def describe_monitor(monitor: str, config: Config | None) -> str:
     """Return the name of a monitor for messages."""
     if monitor == DEFAULT_MONITOR:
         return "the default monitor"
+    if is_autonomous(monitor):
+        return "a monitor of the groups that need no quorum"
     if monitor.startswith(PACKAGE_PREFIX):
         return f"the monitor of the package {monitor.removeprefix(PACKAGE_PREFIX)}"
     resource = config.resources.get(ResourceId(monitor)) if config is not None else None

@@ -132,6 +132,7 @@ from clussvc.service.workers.fencing import FencingManager, with_suspects
 from clussvc.service.workers.health_probe import HealthProber, count_processes, others_can_write
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.operations import OperationWorker
+from clussvc.service.workers.permits import PERMIT_TOPIC, PermitKeeper
 from clussvc.service.workers.sampler import node_sampler
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
 from clussvc.service.workers.witness import WitnessManager
@@ -212,6 +213,7 @@ class ClusterService(Runtime):
         self._open_tie_breakers()
         self._open_network(boot, handover.heartbeats if handover else 0)
         self._open_connection_resets()
+        self._open_permits(stored)
         self._open_keys()
         self._open_logs(bootstrap, stored, quorum)
         self._open_hot_restart(handover)
@@ -418,6 +420,7 @@ class ClusterService(Runtime):
                 on_join=on_join,
                 is_evicted=self._has_evicted,
                 on_unknown=self._handle_unknown_caller,
+                answer_unknown=lambda node: self._permits.answer_evicted(NodeId(node)),
                 on_evicted=lambda node: self._handle_eviction(f"node {node}"),
                 on_addresses=self._handle_announcement,
                 on_connections=lambda node, message: self._connections.receive(node, message),
@@ -445,6 +448,18 @@ class ClusterService(Runtime):
             may_act=lambda: self._core.phase is NodePhase.MEMBER and self.holds_quorum(),
             connect=lambda node: self._streams.open_channel(node, FrameKind.CONNECTIONS),
         )
+
+    def _open_permits(self, stored: tuple[int, Config] | None) -> None:
+        self._permits = PermitKeeper(
+            NodeId(self._node_config.node_id),
+            self._node_config.data / "permit.json",
+            tls=lambda: self._announcer.tls,
+            is_member=lambda: self._core.phase is NodePhase.MEMBER,
+            notify=self._inbox.put,
+            is_reverted=bool(self._rollback.reverted_reason),
+        )
+        if stored is not None:
+            self._permits.update_config(*stored)
 
     def _open_certificates(self) -> None:
         self._certificates = CertificateManager(
@@ -545,6 +560,7 @@ class ClusterService(Runtime):
                 "http-api": self._console.http_api_state,
                 "samples": self._sampler.answer,
                 SELF_FENCING_TOPIC: self._self_fencing.answer,
+                PERMIT_TOPIC: self._permits.answer,
                 PATCH_TOPIC: self._answer_patch,
             },
             self._readiness.check_now,
@@ -662,6 +678,7 @@ class ClusterService(Runtime):
         self._readiness.start()
         self._second_copies.start(self._core.config)
         self._announcer.start()
+        self._permits.start()
         if self._heartbeats.without_realtime:
             self._shortcomings += (
                 f"the heartbeat thread has no real-time priority ({self._heartbeats.without_realtime}), so a busy"
@@ -719,6 +736,7 @@ class ClusterService(Runtime):
         self._inspector.close()
         self._background_inspector.close()
         self._announcer.stop()
+        self._permits.stop()
         self._presence.stop()
         self._interfaces.stop()
         self._certificates.stop()
@@ -917,6 +935,7 @@ class ClusterService(Runtime):
         self._type_problems.update_config(config)
         self._readiness.update_config(config)
         self._second_copies.update_config(config)
+        self._permits.update_config(self._core.index, config)
         self._balancers.update_config(config)
         self._monitors.update_config(config)
         self._connections.update_config(config)

@@ -555,6 +555,9 @@ def create_farm(
     other_nodes = [node for node in nodes if node.casefold() not in {host.casefold() for host in hosts}]
     changes += [api.resource.remove_owner(name, node) for node in other_nodes]
     session.change_many(changes)
+    for farm in session.call(api.nlb.health(name)):
+        if farm.get("tolerance"):
+            session.note(farm["tolerance"])
     session.note(f"Start it with 'cluster group start \"{group}\"'.")
     return _hosts_screen(session, name)
 
@@ -567,6 +570,8 @@ def diagnose_farms(session: Session, named: str | None) -> Screen:
         answer = session.call(api.nlb.diagnose(cluster["name"]))
         findings = answer["findings"]
         lines = findings or ["No problems were found, and all hosts agree."]
+        if answer.get("tolerance"):
+            lines = [*lines, answer["tolerance"]]
         worst = BAD_PARAMS if findings else worst
         blocks.append(_block(cluster, lines))
         data.append(answer)

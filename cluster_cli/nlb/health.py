@@ -23,6 +23,8 @@ def show_health(session: Session, name: str | None) -> Screen:
 def _farm_lines(farm: Mapping[str, Any]) -> list[str]:
     heading = f"Cluster {farm['cluster_ip']}: {farm['health'].capitalize().replace('Ok', 'OK')}. {farm['headline']}"
     lines = [heading, *(_host_lines(farm) if farm["health"] != "unknown" else ())]
+    if farm.get("tolerance"):
+        lines += ["", farm["tolerance"]]
     if farm["problems"]:
         lines += ["", "Problems:"]
     for problem in farm["problems"]:

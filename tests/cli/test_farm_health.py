@@ -9,11 +9,12 @@ import shlex
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetResourceWarning
+from clussvc.global_update.updates import SetLevel, SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.reports import Severity
 from cluster_cli import nlb_main
 from cluster_cli.main import execute
+from cluster_cli.routing import is_linux_style, run_linux_style
 from tests.cli.fake_access import FakeAccess
 from tests.cli.fake_nlb_host import BALANCING
 
@@ -21,7 +22,9 @@ RULES = '/rule:"All 80 TCP Multiple None probe=tcp" /rule:"All 443 TCP Multiple 
 
 
 @pytest.fixture
-def access():
+def access(request, monkeypatch):
+    if hasattr(request, "param"):
+        monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", request.param)
     return FakeAccess()
 
 
@@ -32,6 +35,8 @@ def run(access, tmp_path, capsys):
 
     def typed(line, *, data=False):
         program, *words = shlex.split(line)
+        if program == "cluster" and not data and is_linux_style(words):
+            return run_linux_style([*words, "--socket", socket]), "".join(capsys.readouterr())
         code = (nlb_main.execute if program == "nlb" else execute)(tuple(words), json=data, socket_path=socket)
         out, err = capsys.readouterr()
         return code, json.loads(out) if data else out + err
@@ -168,3 +173,59 @@ def test_the_last_serving_host_restarts_last_and_with_a_warning(run, kind):
     text = run(line)[1]
 
     assert "one at a time: NODE2, NODE1" in text and "No other host of FARM can take over from NODE1" in text
+
+
+def test_all_health_commands_say_how_many_failures_a_farm_survives(run):
+    assert run("nlb addhost FARM NODE3")[0] == 0
+    commands = ("nlb health", "nlb diagnose", "cluster nlb status", "cluster nlb diagnose")
+    for command in commands:
+        assert "FARM needs no quorum, and survives 2 node failures." in run(command)[1]
+
+    assert run("cluster group set FARM QuorumRequired=yes")[0] == 0
+    remedy = "cluster group set FARM QuorumRequired=0"
+    for command in commands:
+        assert re.search(f"FARM survives 1 node failure, because .* without quorum.*{remedy}", run(command)[1])
+
+    assert run(remedy)[0] == 0
+    assert run("nlb health", data=True)[1][0]["survives"] == 2
+
+
+SHARED = [
+    "cluster resource create Disk --group FARM --type 'Physical Disk'",
+    "cluster resource create Address --group FARM --type 'IP Address'",
+    "cluster resource create Replica --group FARM --type 'PostgreSQL Copy'",
+    "cluster group set FARM 'FirmDependencies=Cluster Group'",
+]
+
+
+@pytest.mark.parametrize("change", SHARED)
+def test_a_farm_that_shares_something_needs_quorum(run, access, change):
+    assert run("cluster group set FARM QuorumRequired=0")[0] == 0
+    assert "cannot have QuorumRequired=0" in run(change)[1]
+
+    assert run("cluster group set FARM QuorumRequired=auto")[0] == 0
+    assert run(change)[0] == 0
+
+    assert not any(group.autonomous for group in access.config().groups.values() if group.parallel or group.owned)
+    assert "no longer runs without quorum" in run("cluster events")[1]
+    assert "cannot have QuorumRequired=0" in run("cluster group set FARM QuorumRequired=0")[1]
+
+
+def test_a_failover_group_needs_quorum(run):
+    assert "not a parallel group" in run("cluster group set 'Cluster Group' QuorumRequired=0")[1]
+
+
+@pytest.mark.parametrize("access", [3], indirect=True)
+def test_a_farm_of_an_earlier_release_keeps_its_guarantee(run, access):
+    assert "Write Network" in run("cluster resource set FARM 'PortRules=All 80 TCP Multiple ClassC'")[1]
+
+    assert access.execute(SetLevel(level=4)) is None
+
+    assert not any(group.autonomous for group in access.config().groups.values())
+    assert re.search("QuorumRequired +1", run("cluster group FARM /prop")[1])
+
+
+@pytest.mark.parametrize("affinity", ["ClassC", "class c 30", "'Class C'"])
+def test_a_rule_can_be_written_as_in_windows_and_removed_as_it_was_added(run, affinity):
+    assert "Network" in run(f'nlb rule FARM add "All 8080 TCP Multiple {affinity}"')[1]
+    assert run('nlb rule FARM remove "all 8080 tcp"')[0] == 0

@@ -220,7 +220,9 @@ MANY_ADDRESSES: Final = "route add local 10.79.0.0/16 dev lo"
 """Route that makes the whole network local to the client machine, so that each client has its own address."""
 
 
-def open_farm(cluster: Cluster, profile: str, hosts: Sequence[str], affinity: str = "None") -> Farm:
+def open_farm(
+    cluster: Cluster, profile: str, hosts: Sequence[str], affinity: str = "None", *, needs_quorum: bool = False
+) -> Farm:
     """Form a cluster of all machines, and bring a load-balanced group online with a backend server on each host."""
     lab = cluster.lab
     cluster.form(profile)
@@ -236,6 +238,8 @@ def open_farm(cluster: Cluster, profile: str, hosts: Sequence[str], affinity: st
         *("res", "Web", "/create", f"/group:{FARM}", "/type:Generic Application"),
         *("/priv", f"CommandLine={sys.executable} {SERVER} 80"),
     )
+    if needs_quorum:
+        cluster.command("group", FARM, "/prop", "QuorumRequired=1")
     # By default, a connection that the client has closed is tracked for another minute.
     cluster.command("res", FARM, "/priv", "TCPConnectionTimeout=2")
     cluster.command("group", FARM, "/online", "/wait:60")

@@ -123,6 +123,8 @@ def _common(definition: PropertyDef) -> Plain:
     value: Plain
     if definition.form == "flag":
         value = _flag(*(DESIRED_STATES if definition.name == layout.WISH else ()))
+    elif definition.form == "auto-flag":
+        value = _flag(*definition.choices)
     elif definition.choices:
         value = {"enum": [*definition.choices, None]}
     elif definition.name.casefold() in AMOUNTS:

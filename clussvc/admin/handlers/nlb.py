@@ -22,7 +22,13 @@ from clussvc.admin.views.health import assess
 from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.observed import is_current
-from clussvc.diagnostics.status.nlb_health import farm_row, unknown_farm_row
+from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
+from clussvc.diagnostics.status.nlb_health import (
+    config_without_quorum,
+    farm_row,
+    farm_row_without_quorum,
+    unknown_farm_row,
+)
 from clussvc.diagnostics.status.report import problem_rows
 from clussvc.diagnostics.validate.nlb_findings import diagnose_farm
 from clussvc.global_update import updates
@@ -85,11 +91,17 @@ class NlbHandler(Handler):
 
     @answers(api.nlb.judge)
     def judge(self, name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
-        _, instance = self.nlb_cluster(name)
-        return [
-            {"node": one.node, "id": int(one.host), "status": status.value}
-            for one, _, status in self._command_results(name, instance, command, host, ports)
-        ]
+        resource, instance = self.nlb_cluster(name)
+        results = self._command_results(name, instance, command, host, ports)
+        ends_drain = any(status is ControlStatus.DRAIN_STOP for _, _, status in results)
+        statuses = host_statuses(self.access, resource, instance) if ends_drain else {}
+        verdicts: list[NlbVerdict] = []
+        for target, _, status in results:
+            own = statuses.get(target.node, {}).get("hosts", ())
+            has_drained = any((row["id"], row["state"]) == (target.host, "stopped") for row in own)
+            outcome = ControlStatus.OK if status is ControlStatus.DRAIN_STOP and has_drained else status
+            verdicts.append({"node": target.node, "id": int(target.host), "status": outcome.value})
+        return verdicts
 
     @makes(api.nlb.control)
     def control(self, name: str, command: str, host: str, ports: str) -> Update:
@@ -105,7 +117,8 @@ class NlbHandler(Handler):
         resource, instance = self.nlb_cluster(name)
         known = {one.title.casefold(): one for one in instance.cluster.rules}
         if what == "remove":
-            title = " ".join(rule.split()[:3]).casefold()
+            named = parse_rule(" ".join([*rule.split()[:3], FilteringMode.DISABLED.value]))
+            title = named.title.casefold() if isinstance(named, PortRule) else ""
             if title not in known:
                 found = ", ".join(f"'{one.title}'" for one in instance.cluster.rules)
                 raise Refused(_not_found(f"There is no port rule {rule!r}; the rules are: {found}."))
@@ -228,15 +241,18 @@ class NlbHandler(Handler):
 
     @answers(api.nlb.health)
     def health(self, name: str | None = None) -> list[FarmRow]:
-        rows = []
-        for each in [name] if name else [resource.name for resource, _ in self.all_nlb_clusters()]:
-            farm = self._farm(each)
-            if not is_current(self.access.view()):
-                rows.append(unknown_farm_row(self.config, farm, self.node(None).name))
-                continue
-            statuses = host_statuses(self.access, farm.resource, farm.properties)
-            rows.append(farm_row(self.config, farm, {node.casefold(): one for node, one in statuses.items()}))
-        return rows
+        names = [name] if name else [resource.name for resource, _ in self.all_nlb_clusters()]
+        return [self._health_of(self._farm(farm_name)) for farm_name in names]
+
+    def _health_of(self, farm: Farm) -> FarmRow:
+        config = self.config
+        view = self.access.view()
+        if not is_current(view) and not config.groups[farm.resource.group].autonomous:
+            return unknown_farm_row(config, farm, self.node(None).name)
+        statuses = host_statuses(self.access, farm.resource, farm.properties)
+        if not is_current(view):
+            return farm_row_without_quorum(config, view, farm.resource, statuses)
+        return farm_row(config, farm, {node.casefold(): status for node, status in statuses.items()})
 
     @answers(api.nlb.port_status)
     def port_status(self, name: str, ports: str) -> NlbPortStatus:
@@ -329,9 +345,20 @@ class NlbHandler(Handler):
         resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
         instance, invalid = self._read(resource)
         config, statuses = self.config, host_statuses(self.access, resource, instance)
-        problems = diagnose_farm(assess(config, self.access.view()), config, resource, invalid, statuses)
+        assessment = assess(config, self.access.view())
+        is_autonomous = config.groups[resource.group].autonomous
+        if is_autonomous and not assessment.is_current:
+            config = config_without_quorum(config, assessment.view, resource, statuses)
+        problems = diagnose_farm(assessment, config, resource, invalid, statuses)
+        farm = farm_of(config, resource) if is_autonomous or assessment.is_current else None
+        tolerance = farm_tolerance(config, farm).text if farm is not None else ""
         findings = [problem.with_next_step for problem in problems]
-        return {"cluster": resource.name, "findings": findings, "problems": problem_rows(problems)}
+        return {
+            "cluster": resource.name,
+            "findings": findings,
+            "tolerance": tolerance,
+            "problems": problem_rows(problems),
+        }
 
     @answers(api.nlb.host_list)
     def host_list(self) -> list[str]:

@@ -143,6 +143,7 @@ class NlbDecision(TypedDict):
 class NlbDiagnosis(TypedDict):
     cluster: str
     findings: list[str]
+    tolerance: NotRequired[str]
     problems: NotRequired[list[ProblemRow]]
 
 
@@ -184,6 +185,8 @@ class FarmRow(_Named):
     health: str
     headline: str
     serving: int
+    survives: NotRequired[int]
+    tolerance: NotRequired[str]
     buckets: int
     hosts: list[FarmHostRow]
     rules: list[FarmRule]

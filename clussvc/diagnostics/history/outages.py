@@ -40,9 +40,10 @@ _REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted
 _START_REQUESTS: Final = ("group.wanted_online", "resource.wanted_online")
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
 _STARTING: Final = ("group.moved", "group.placed", "resource.online")
+_AUTONOMOUS_RUNS: Final = ("group.kept_running", "group.started_alone")
 REPLAYED: Final = (
     *(*LOSSES, *_PLANS, *_REMOVALS, NODE_OUTAGE, CLUSTER_OUTAGE),
-    *(CUT_OFF, RECONNECTED),
+    *(CUT_OFF, RECONNECTED, *_AUTONOMOUS_RUNS),
     *("group.moved", "group.placed", "group.released", "group.online", "group.created", "group.deleted"),
     *(*_START_REQUESTS, *_STATES),
 )
@@ -174,6 +175,9 @@ class GroupHistory:
         return self.outages[-1] if self.outages and self.outages[-1].missing else None
 
     def _apply(self, entry: HistoryEntry, record: Record) -> None:
+        if record.name in _AUTONOMOUS_RUNS:
+            self._correct_outage(record)
+            return
         missing: set[str] = set()
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
@@ -216,6 +220,16 @@ class GroupHistory:
             self.last_request = entry
         if outage is not None and not missing:
             self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
+
+    def _correct_outage(self, record: Record) -> None:
+        """Withdraw the outage that the loss of the node seemed to cause, or mark its duration as unknown."""
+        outage = self.outages[-1] if self.outages else None
+        if outage is None:
+            return
+        if record.name == "group.started_alone":
+            outage.doubtful_ms = 0
+        elif outage.cause.name in LOSSES and outage.cause.object == record.node:
+            self.online |= set(self.outages.pop().missing_resources)
 
     def _track_requests(self, record: Record) -> None:
         match record.name:

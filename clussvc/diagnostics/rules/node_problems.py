@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from clussvc.autonomy.observation import describe_running
 from clussvc.compat.details import is_credential_rejected
 from clussvc.compat.reasons import health_fault
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
@@ -117,7 +118,7 @@ def _not_current(snapshot: Snapshot) -> Problem:
     return problem(
         code="no-quorum",
         health=Health.FAILED,
-        summary=f"{name} has no quorum and runs no groups",
+        summary=f"{name} has no quorum and runs {describe_running(snapshot.config, view)}",
         cause="; ".join(
             [
                 *([view.network_fault] if view.network_fault else []),
@@ -152,7 +153,8 @@ def _expiring_quorum(snapshot: Snapshot) -> Iterator[Problem]:
         node=name,
         since_ms=max(each.down_ms for each in stopped),
         code="quorum-expires",
-        summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs no groups",
+        summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs "
+        + describe_running(config, view),
         cause="; ".join(
             [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(snapshot, stopped)]
         ),

@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
+from clussvc.autonomy.observation import with_answering_hosts
 from clussvc.diagnostics.snapshot import about_resource
+from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
+from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
 from clussvc.model.problems import Problem
+from clussvc.model.view import LiveView
 from clussvc.nlb.config.port_rule import PortRule
-from clussvc.nlb.farm_state import Farm, FarmHealth, FarmHost, HostCondition
+from clussvc.nlb.farm_state import Farm, FarmHealth, FarmHost, HostCondition, farm_of
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import FarmHostRow, FarmHostRule, FarmProblemRow, FarmRow
@@ -27,6 +33,7 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
     silent = [silent_host(config, farm.resource, host["node"]) for host in hosts if host["state"] == "unknown"]
     problems = [*farm.problems, *silent]
     health = FarmHealth.DEGRADED if problems and farm.health is FarmHealth.OK else farm.health
+    tolerance = farm_tolerance(config, farm)
     return {
         "name": farm.resource.name,
         "group": config.groups[farm.resource.group].name,
@@ -34,6 +41,8 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
         "health": health.value,
         "headline": farm.headline,
         "serving": len(farm.serving()),
+        "survives": tolerance.failures,
+        "tolerance": tolerance.text,
         "buckets": farm.properties.cluster.bucket_count,
         "hosts": hosts,
         "rules": [
@@ -58,6 +67,37 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
     }
 
 
+def config_without_quorum(config: Config, view: LiveView, farm: Resource, statuses: Mapping[str, Status]) -> Config:
+    """Return the configuration with what the hosts of an autonomous farm answer now, in place of the log's states."""
+    config = with_answering_hosts(config, view, [node for node, status in statuses.items() if "hosts" in status])
+    hosts = []
+    for host in resource_instances(config, farm):
+        status = statuses.get(config.node_name(config.groups[host.group].owned), {})
+        hosts.append(replace(host, warnings=status.get("warnings", {})))
+    return with_resources(config, hosts)
+
+
+def farm_row_without_quorum(
+    config: Config, view: LiveView, resource: Resource, statuses: Mapping[str, Status]
+) -> FarmRow:
+    """Return an autonomous farm as seen by a node that is not a member. ``statuses`` are by node name."""
+    here = config.node_name(view.node)
+    config = config_without_quorum(config, view, resource, statuses)
+    farm = farm_of(config, resource)
+    assert farm is not None
+    if not farm.serving():
+        return unknown_farm_row(config, farm, here)  # The hosts that this node does not reach may be serving.
+    row = farm_row(config, farm, {node.casefold(): status for node, status in statuses.items()})
+    problem: FarmProblemRow = {
+        "code": "nlb-without-quorum",
+        "health": "degraded",
+        "node": here,
+        "cause": f"{here} has no quorum, so it can change nothing, and counts only the hosts that it reaches.",
+        "next_step": "See what is missing: cluster status",
+    }
+    return {**row, "health": FarmHealth.DEGRADED.value, "problems": [problem, *row["problems"]]}
+
+
 def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:
     """Return one farm as seen by a node that does not follow the log, and whose configuration may be out of date."""
     row = farm_row(config, farm, {})
@@ -76,6 +116,8 @@ def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:
         "health": "unknown",
         "headline": f"{node} does not know which hosts of {farm.resource.name} serve.",
         "serving": 0,
+        "survives": 0,
+        "tolerance": "",
         "rules": [{**rule, "serving": []} for rule in row["rules"]],
         "problems": [problem],
     }

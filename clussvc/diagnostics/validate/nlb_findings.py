@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.load_balancing import problems_of_farm
 from clussvc.diagnostics.snapshot import Answers, about_resource
+from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.diagnostics.status.nlb_health import RUNNING, silent_host
 from clussvc.global_update.instances import resource_instances
 from clussvc.model.config import Config, Resource
@@ -63,6 +64,16 @@ def farm_findings(config: Config, resource: Resource, statuses: Answers) -> Iter
     for text, nodes in reporters.items():
         names = ", ".join(nodes)
         yield about_resource(config, resource, _AREA, names).warning("nlb-host-fault", names, "", cause=text)
+
+
+def quorum_findings(config: Config, resource: Resource) -> Iterator[Problem]:
+    """Report a farm that would survive more failures if it needed no quorum."""
+    farm = farm_of(config, resource)
+    tolerance = farm_tolerance(config, farm) if farm is not None else None
+    if tolerance is not None and tolerance.remedy:
+        subject = about_resource(config, resource, _AREA)
+        report = subject.passed if tolerance.failures else subject.warning
+        yield report("nlb-needs-quorum", tolerance.statement, tolerance.remedy)
 
 
 def _mismatches(config: Config, farm: Farm) -> Iterator[Problem]:

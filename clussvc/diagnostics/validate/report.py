@@ -8,13 +8,12 @@ from typing import Final
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.recovery_problems import wait_findings
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
-from clussvc.diagnostics.validate import groups, machines, redundancy
+from clussvc.diagnostics.validate import groups, machines, nlb_findings, redundancy
 from clussvc.diagnostics.validate.claims import claim_findings
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.diagnostics.validate.host.report import host_findings
 from clussvc.diagnostics.validate.mount_points import mount_findings
 from clussvc.diagnostics.validate.network_paths import path_findings
-from clussvc.diagnostics.validate.nlb_findings import farm_findings
 from clussvc.diagnostics.validate.resource_findings import property_findings, verdict_findings
 from clussvc.diagnostics.validate.rows import worst_first
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
@@ -64,7 +63,8 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from wait_findings(snapshot)
     for resource, statuses in probes.farms.items():
         if resource in config.resources:
-            yield from farm_findings(config, config.resources[resource], statuses)
+            yield from nlb_findings.farm_findings(config, config.resources[resource], statuses)
+            yield from nlb_findings.quorum_findings(config, config.resources[resource])
 
 
 def _check_cluster(snapshot: Snapshot) -> Iterator[Problem]:

@@ -7,6 +7,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from clussvc.autonomy.setting import AUTONOMY_LEVEL
+from clussvc.autonomy.switching import with_former_guarantee
 from clussvc.compat.stored_reasons import CLUSTER_CREATED
 from clussvc.global_update.apply.constraints import with_renamed_references
 from clussvc.global_update.apply.network.networks import find_network, with_network
@@ -141,6 +143,8 @@ def set_level(config: Config, update: SetLevel) -> Result:
     if not config.level < update.level <= LEVEL_MAX:
         return stale(f"the cluster is at level {config.level}")
     message = f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer join it."
+    if config.level < AUTONOMY_LEVEL <= update.level:
+        config = with_former_guarantee(config)
     return Accepted(
         config=with_types(replace(config, level=update.level), update.types),
         records=event_records("cluster.level", message, kind="cluster", subject=config.name),

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from clussvc.autonomy.switching import enforce_autonomy
 from clussvc.global_update.apply import cluster
 from clussvc.global_update.apply.constraints import enforce_constraints
 from clussvc.global_update.apply.farm_events import farm_events
@@ -176,6 +177,9 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
         result = replace(result, records=(*result.records, *of_networks))
     if of_farms := farm_events(config, after, update):
         result = replace(result, records=(*result.records, *of_farms))
+    result = enforce_autonomy(config, result, update)
+    if not isinstance(result, Accepted):
+        return result
     return enforce_constraints(config, result, update, proposal.at_ms) if config.level >= 2 else result
 
 

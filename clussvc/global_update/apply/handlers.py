@@ -77,6 +77,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.ResourcesStable: notices.resources_stable,
     updates.SetResourceWarning: notices.set_resource_warning,
     updates.ReportStops: report_stops,
+    updates.ReportAutonomousRun: notices.report_autonomous_run,
     updates.ReportResourceEvent: notices.report_resource_event,
     updates.ReportReloadFailure: notices.report_reload_failure,
     updates.NodeSettled: nodes.node_settled,

@@ -8,8 +8,14 @@ from dataclasses import replace
 from clussvc.compat.details import pending_properties
 from clussvc.global_update.apply.states import set_ignored_failure
 from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.result import Accepted, Result, event_records, find_resource, with_resources
-from clussvc.global_update.updates import ReportReloadFailure, ReportResourceEvent, ResourcesStable, SetResourceWarning
+from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_resource, with_resources
+from clussvc.global_update.updates import (
+    ReportAutonomousRun,
+    ReportReloadFailure,
+    ReportResourceEvent,
+    ResourcesStable,
+    SetResourceWarning,
+)
 from clussvc.model.config import Config, ReloadFailure, Resource
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
 from clussvc.model.records import Record
@@ -106,3 +112,16 @@ def _record(name: str, resource: Resource, node: str, what: str, text: str, seve
         severity=severity,
         node=node,
     )
+
+
+def report_autonomous_run(config: Config, update: ReportAutonomousRun) -> Result:
+    """Add the event that corrects the history of an instance that has run without quorum."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    node = config.node_name(update.node)
+    name = "group.kept_running" if update.throughout else "group.started_alone"
+    verb = "kept running" if update.throughout else "was started"
+    message = f"Group {group.name} {verb} on {node} while that node was not a member."
+    records = event_records(name, message, kind="group", subject=group.name, because="it needs no quorum", node=node)
+    return Accepted(config=config, records=records)

@@ -155,6 +155,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         group,
         owner=update.to,
         epoch=group.epoch + 1,
+        autonomous=group.instance_of is not None and config.groups[group.instance_of].autonomous,
         released=False,
         released_because="",
         awaits_owner=False,
@@ -176,7 +177,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         message = f"Group {group.name} moved from {config.node_name(group.owner)} to {new}: {update.because}."
     config = with_groups(config, _with_constraint_state(config, group, assigned, update.at_ms or at_ms))
     config = _without_ended_returns(config, group, assigned)
-    if update.to != group.owner or not group.epoch:
+    if update.to != group.owner or not group.epoch or assigned.autonomous != group.autonomous:
         config = with_new_tenure(config, group.id)
     return Accepted(
         config=all_offline(config, [group.id]),

@@ -77,6 +77,7 @@ from clussvc.global_update.updates.nodes import (
     WithholdGroups,
 )
 from clussvc.global_update.updates.notices import (
+    ReportAutonomousRun,
     ReportReloadFailure,
     ReportResourceEvent,
     ReportStops,
@@ -219,6 +220,7 @@ Update = (
     | SetNodeProperties
     | SetResourceWarning
     | ReportResourceEvent
+    | ReportAutonomousRun
     | ReportStops
     | ReportReloadFailure
     | ResourcesStable

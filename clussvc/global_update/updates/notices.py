@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.tags import tagged
 
@@ -60,3 +60,13 @@ class ResourcesStable:
     """These resources have run with the values of the given change numbers; see ``Resource.unproven``."""
 
     changes: Mapping[ResourceId, int]
+
+
+@tagged("ReportAutonomousRun")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportAutonomousRun:
+    """A node reports that an instance was online there before it got it back; with ``throughout``, all the time."""
+
+    group: GroupId
+    node: NodeId
+    throughout: bool

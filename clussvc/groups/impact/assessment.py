@@ -20,7 +20,7 @@ from clussvc.groups.impact.forecast import Forecast, forecast, is_running
 from clussvc.groups.impact.load_balancing import unserved_farms
 from clussvc.groups.impact.values import Affected, Caution, Deletion, Impact, Relocation
 from clussvc.groups.readiness import unready_nodes
-from clussvc.groups.reporting.what_if import Projection
+from clussvc.groups.reporting.what_if import Projection, kept_without_quorum
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.resource_manager.dependency import blocked_by
@@ -43,8 +43,15 @@ class Comparison:
 
     @classmethod
     def of(cls, before: Config, projection: Projection) -> Comparison:
-        """Forecast both configurations. Without quorum nothing runs."""
-        then = forecast(projection.config, before.resources) if projection.what_if.holds else Forecast()
+        """Forecast both configurations. Without quorum only autonomous instances run."""
+        after = projection.config
+        then = forecast(after, before.resources)
+        if not projection.what_if.holds:
+            kept = kept_without_quorum(after)
+            then = Forecast(
+                owners={group: node for group, node in then.owners.items() if group in kept},
+                running={key for key in then.running if after.resources[key].group in kept},
+            )
         return cls(before=before, projection=projection, now=forecast(before, before.resources), then=then)
 
     @property

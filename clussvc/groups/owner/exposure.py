@@ -31,6 +31,8 @@ def is_standby(config: Config, node: NodeId) -> bool:
 
 
 def _allows_suspension(config: Config, group: Group) -> bool:
+    if group.autonomous:
+        return True  # It is not even suspended.
     records = (resource.start for resource in started_resources(config, group) if resource.start)
     return bool(suspension_limit_ms(config, group)) and all(record.is_suspendable for record in records)
 

@@ -2,6 +2,7 @@
 
 A sequencer exists only for a group that the replicated log assigns to this node in its current epoch, and only while
 the node is a member. The sequencers' results are turned into commands for resource monitors and updates for the log.
+Autonomous instances are the exception; see :mod:`clussvc.autonomy.held`.
 
 The epoch acts as a fencing token: the log refuses ownership updates that carry an earlier one.
 """
@@ -61,7 +62,7 @@ from clussvc.replication.rules.exclusions import exclusions, has_modes
 from clussvc.resource_manager.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
 from clussvc.resource_manager.known_types import find_type, has_capability, type_of
-from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR, package_monitor
+from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR, autonomous_monitor, is_autonomous, package_monitor
 from clussvc.resource_manager.restart_policy import RestartBackoff, count_recent
 from clussvc.resource_manager.state_machine import LocalResource
 
@@ -121,6 +122,8 @@ class OwnedGroups:
         """Groups that are due for a step, but wait for the end of a suspension."""
         self._outlasting: set[GroupId] = set()
         """Groups that must not stop until their dependent groups have stopped."""
+        self.detached: frozenset[GroupId] = frozenset()
+        """The autonomous instances that run without an assignment. Nothing is proposed about them."""
         self._node = node
         self._failures = failures
         self._sequencers: dict[GroupId, Sequencer] = {}
@@ -174,7 +177,9 @@ class OwnedGroups:
         regrouped = False
         for group_id in touched:
             group = config.groups.get(group_id)
-            if group is None and config.deleted and owned.pop(group_id, None) is not None:
+            is_leased = group_id in owned and not owned[group_id].autonomous
+            if group is None and config.deleted and is_leased:
+                del owned[group_id]
                 # Its sequencer stays until the deleted resources have stopped.
                 self._dirty.add(group_id)
                 continue
@@ -185,7 +190,9 @@ class OwnedGroups:
                 continue
             owned[group_id] = group
             sequencer = self._sequencers.get(group.id)
-            if sequencer is None or sequencer.epoch != group.epoch:
+            if sequencer is not None and group.autonomous and self._continues(sequencer):
+                sequencer.epoch = group.epoch
+            elif sequencer is None or sequencer.epoch != group.epoch:
                 self._sequencers[group.id] = self._new_sequencer(group)
                 regrouped = True
             regrouped = self._note_changes(group) or regrouped
@@ -223,6 +230,37 @@ class OwnedGroups:
             start_causes=self._start_causes.pending,
         )
 
+    def _continues(self, sequencer: Sequencer) -> bool:
+        """Return whether the sequencer runs an autonomous instance, which keeps its state under a new epoch."""
+        return not sequencer.released and self._last_definitions[sequencer.group][0].autonomous
+
+    def successor(self) -> OwnedGroups:
+        """Return the table for the next incarnation, or the time before it. It has only the autonomous instances."""
+        table = OwnedGroups(self._node, self._failures, self._isolated, self._suspended)
+        kept: set[ResourceId] = set()
+        for key, group in self._owned.items():
+            if group.autonomous:
+                table._owned[key] = group
+                table._sequencers[key] = self._sequencers[key]
+                table._last_definitions[key] = self._last_definitions[key]
+                self._sequencers[key].rebind(table._streaks, table._capabilities, table._start_causes.pending)
+                kept.update(self._sequencers[key].locals)
+        table._ever_failed = {key: local for key, local in self._ever_failed.items() if key in kept}
+        table._respecified = [key for key in self._respecified if key in kept]
+        table._orphan_monitors = {key: name for key, name in self._orphan_monitors.items() if is_autonomous(name)}
+        table._orphans = [command for command in self._orphans if command.resource in table._orphan_monitors]
+        table.mark_all_dirty()
+        return table
+
+    def has_released(self, group: GroupId) -> bool:
+        """Return whether the group has stopped for a move."""
+        return self._sequencers[group].released
+
+    @property
+    def has_orphans(self) -> bool:
+        """Whether autonomous resources of groups that no longer exist are being terminated."""
+        return any(map(is_autonomous, self._orphan_monitors.values()))
+
     def _note_deletions(self, config: Config) -> None:
         if (deletions := deletions_in(config)) != self._deletions:
             self._deletions = deletions
@@ -233,6 +271,8 @@ class OwnedGroups:
         moves = any(group.move or group.failover for group, _ in self._last_definitions.values())
         unsent = self._orphans or self._orphan_monitors or self._respecified or self._migrating or self._migrations
         released = any(each.released for each in self._sequencers.values())
+        if self.detached:
+            return None
         if moves or unsent or released or self._dirty or self._suspended or self._deletions.tombstones:
             return None
         return {group: sequencer.locals for group, sequencer in self._sequencers.items()}
@@ -252,7 +292,7 @@ class OwnedGroups:
         found = (
             begin_suspension(config, config.groups[group], sequencer.locals, cause=cause, now_ms=now_ms)
             for group, sequencer in self._sequencers.items()
-            if group in self._owned
+            if group in self._owned and not self._owned[group].autonomous
         )
         return [each for each in found if each is not None]
 
@@ -287,7 +327,7 @@ class OwnedGroups:
             if not local.stopped:
                 is_deleted = self._config is not None and resource not in self._config.resources
                 reason = StateChangeReason.ADMINISTRATOR if is_deleted else StateChangeReason.RUNDOWN
-                self._orphans.append(TerminateResource(resource=resource, epoch=local.epoch, reason=reason))
+                self._orphans.append(TerminateResource(resource=resource, epoch=sequencer.epoch, reason=reason))
                 self._orphan_monitors[resource] = local.monitor
 
     def _note_changes(self, group: Group) -> bool:
@@ -439,12 +479,13 @@ class OwnedGroups:
             was_starting = local.state is ResourceState.ONLINE_PENDING
             sequencer.handle_report(report, resource, now_ms, self._is_program)
             if resource is not None and was_starting and local.state is ResourceState.ONLINE:
-                local.start_record = record_start(self._config, resource, local, self._local)
+                local.start_record = record_start(self._config, resource, local, self.local)
                 local.start_began_ms = None
             self._note_failures(sequencer, (report.resource, *(resource.depends_on if resource else ())))
             self._dirty.add(sequencer.group)
 
-    def _local(self, resource: ResourceId) -> LocalResource | None:
+    def local(self, resource: ResourceId) -> LocalResource | None:
+        """Return the state of a resource on this node, if it has one."""
         sequencer = self._sequencer_of(resource)
         return sequencer.locals[resource] if sequencer is not None else None
 
@@ -563,31 +604,42 @@ class OwnedGroups:
             self._note_failures(sequencer, sequencer.locals)
             for command in step.commands:
                 if isinstance(command, BringOnline):
-                    sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
-                    begin_start(config, config.resources[command.resource], self._local, now_ms)
+                    sequencer.locals[command.resource].monitor = self.configured_monitor(command.resource)
+                    begin_start(config, config.resources[command.resource], self.local, now_ms)
             # An unchanged specification is not sent again.
             wanted.respecified += [each.id for each in members if follows_group(config, each) and ready(each.id)]
             wanted.commands += step.commands
             wanted.stable |= step.stable
             wanted.report_due |= step.report_due
-            if start_time := automatic_delay_report(config, group, sequencer.locals):
-                wanted.start_times.append(start_time)
-                self._dirty.add(group_id)
             if step.next_ms is not None:
                 self._next_ms[group_id] = step.next_ms
             else:
                 self._next_ms.pop(group_id, None)
-            wanted.failovers += _failover_requests(group, sequencer, step.failover_requests)
-            if step.released:
-                wanted.releases.append(self._release(group))
-            if step.released or step.failover_requests:
-                # A proposal may be lost, so keep stepping this group until the log has answered.
-                self._dirty.add(group_id)
+            self._collect_proposals(config, group, step, wanted)
         self._dirty |= self._deferred
         return wanted
 
+    def _collect_proposals(self, config: Config, group: Group, step: Step, wanted: StepResult) -> None:
+        sequencer = self._sequencers[group.id]
+        if step.released or step.failover_requests:
+            # A proposal may be lost, so keep stepping this group until the log has answered.
+            self._dirty.add(group.id)
+        if group.id in self.detached:
+            # Nobody can grant a failover, so the resources are retried here.
+            for trigger in step.failover_requests:
+                sequencer.locals[trigger.resource].wants_failover = ""
+            return
+        if start_time := automatic_delay_report(config, group, sequencer.locals):
+            wanted.start_times.append(start_time)
+            self._dirty.add(group.id)
+        wanted.failovers += _failover_requests(group, sequencer, step.failover_requests)
+        if step.released:
+            wanted.releases.append(self._release(group))
+
     def _step_group(self, config: Config, group: Group, now_ms: int, ready: MonitorReady) -> Step:
-        if outlasts := bool(stopping_dependents(config, group)) or awaits_demotion(config, group):
+        outlasts = bool(stopping_dependents(config, group)) or awaits_demotion(config, group)
+        outlasts = outlasts and group.id not in self.detached
+        if outlasts:
             self._outlasting.add(group.id)
         sequencer = self._sequencers[group.id]
         return sequencer.step(
@@ -638,7 +690,7 @@ class OwnedGroups:
         lines += self._restarts(config, failures)
         starts = {}
         for line in lines:
-            if record := unreported_start(config, config.resources[line.resource], self._local(line.resource)):
+            if record := unreported_start(config, config.resources[line.resource], self.local(line.resource)):
                 starts[line.resource] = record
         return ReportStates(
             node=self._node, incarnation=incarnation, lines=tuple(lines), failures=failures, starts=starts
@@ -656,7 +708,7 @@ class OwnedGroups:
 
     def _changed_states(self, config: Config, limit: int) -> list[ResourceStatus]:
         lines: list[ResourceStatus] = []
-        changed = self._unreported | self._dirty
+        changed = (self._unreported | self._dirty) - self.detached
         for sequencer in self._sequencers.values():
             if sequencer.released or sequencer.group not in changed:
                 continue
@@ -755,7 +807,7 @@ class OwnedGroups:
         sequencer = self._sequencer_of(resource_id)
         if sequencer is not None and not sequencer.locals[resource_id].stopped:
             return sequencer.locals[resource_id].monitor
-        return self._orphan_monitors.get(resource_id) or self._configured_monitor(resource_id)
+        return self._orphan_monitors.get(resource_id) or self.configured_monitor(resource_id)
 
     def monitors_in_use(self) -> set[str]:
         """Return the names of the monitors in which a resource may be running."""
@@ -768,14 +820,19 @@ class OwnedGroups:
         migrating = map(self.monitor_of, self._migrations)
         return started.union(migrating, self._orphan_monitors.values(), self._suspended.monitors())
 
-    def _configured_monitor(self, resource_id: ResourceId) -> str:
-        """Return the monitor for the next start. A primary resource needs that of the replica that it promotes."""
+    def configured_monitor(self, resource_id: ResourceId) -> str:
+        """Return the monitor for the next start."""
         config = self._config
         resource = config.resources.get(resource_id) if config else None
         if config is None or resource is None:
             return DEFAULT_MONITOR
-        if resource.separate_monitor or resource_id in self._isolated:
-            return resource_id
+        monitor = self._leased_monitor(config, resource)
+        return autonomous_monitor(monitor) if config.groups[resource.group].autonomous else monitor
+
+    def _leased_monitor(self, config: Config, resource: Resource) -> str:
+        """A primary resource needs the monitor of the replica that it promotes."""
+        if resource.separate_monitor or resource.id in self._isolated:
+            return resource.id
         if resource.instance_of is not None:
             return package_monitor(type_of(config, resource).package or _package_of_primary(config, resource))
         replicas = replicas_of(config, resource)

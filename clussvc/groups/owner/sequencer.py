@@ -108,6 +108,17 @@ class Sequencer:
         """The group's resources if alternatives among them may be idle or spare, and otherwise nothing."""
         self._not_allowed: set[ResourceId] = set()
 
+    def rebind(
+        self,
+        streaks: Mapping[ResourceId, RestartBackoff],
+        capabilities: Capabilities,
+        start_causes: Mapping[ResourceId, StateChangeReason],
+    ) -> None:
+        """Continue in another table of groups."""
+        self._start_causes = start_causes
+        self._streaks = streaks
+        self._capabilities = capabilities
+
     def handle_report(
         self,
         report: ResourceReported,

@@ -15,7 +15,7 @@ from typing import assert_never
 
 from clussvc.compat.conditional import conditional
 from clussvc.compat.details import HANDED_OVER
-from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents
+from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents, is_wanted
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import with_resources
@@ -236,6 +236,9 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         step = "No node could make decisions, and the remaining nodes would stop their groups."
         if not any(each.up for each in simulation.config.nodes.values()):
             step = "No group would run until the nodes are started again."
+        kept = kept_without_quorum(simulation.config)
+        if kept:
+            step = f"{step} {', '.join(group.name for group in kept.values())} would keep running without quorum."
         outage = WhatIf(
             event=event,
             quorum=quorum,
@@ -243,9 +246,9 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
             changes=tuple(
                 OwnerChange(group=group.name, before=config.node_name(group.owned), after=None)
                 for group in config.groups.values()
-                if group.owned is not None
+                if group.owned is not None and group.id not in kept
             ),
-            unchanged=_count(config, ownerless=True),
+            unchanged=_count(config, ownerless=True) + len(kept),
             holds=False,
         )
         return Projection(what_if=outage, config=simulation.config)
@@ -469,17 +472,25 @@ def _refused(report: Report | None) -> str | None:
 # --- consequences -----------------------------------------------------------------------------------------------------
 
 
+def kept_without_quorum(config: Config) -> dict[GroupId, Group]:
+    """Return the instances that would go on running if the nodes that are up lost quorum."""
+    instances = (instance for parent in config.parallel_groups for instance in config.instances_of(parent.id))
+    settled = (instance for instance in instances if instance.owned is not None and instance.move is None)
+    return {instance.id: instance for instance in settled if instance.autonomous and is_wanted(config, instance)}
+
+
 def quorum_outlook(config: Config) -> tuple[bool, str]:
     """Return whether the nodes that are up hold quorum, and a sentence that explains it."""
+    ending = f"every group {'that needs quorum ' if kept_without_quorum(config) else ''}would stop"
     if config.quorum.on_disk:
         up = [node for node in config.nodes.values() if node.up]
         if not up:
-            return False, "no node would be up, and every group would stop."
+            return False, f"no node would be up, and {ending}."
         able = [node for node in up if not is_non_voter(node)]
         if not able:
-            return False, "only non-voting nodes would be up, and every group would stop."
+            return False, f"only non-voting nodes would be up, and {ending}."
         if all(node.quorum_trouble for node in able):
-            return False, f"{_names(able)} cannot use the quorum disk, and every group would stop."
+            return False, f"{_names(able)} cannot use the quorum disk, and {ending}."
         return (
             True,
             f"{len(up)} of {len(config.nodes)} nodes would be up; the cluster keeps quorum with the quorum disk.",
@@ -496,12 +507,12 @@ def quorum_outlook(config: Config) -> tuple[bool, str]:
             if lost.stopped:
                 return True, f"{votes}: the cluster keeps quorum, because {lost.name} stops cleanly."
             if not verified_levels(config, lost.id):
-                return False, f"{votes}; {lost.name} cannot be fenced to break the tie, and every group would stop."
+                return False, f"{votes}; {lost.name} cannot be fenced to break the tie, and {ending}."
             return True, f"{votes}: the cluster keeps quorum if {present[0].name} can fence {lost.name}."
         if all(node.quorum_trouble for node in present):
-            return False, f"{votes}; {_names(present)} cannot use the witness, and every group would stop."
+            return False, f"{votes}; {_names(present)} cannot use the witness, and {ending}."
         return True, f"{votes}: the cluster keeps quorum if this half reaches the witness."
-    return False, f"{votes}; no node would hold quorum, and every group would stop."
+    return False, f"{votes}; no node would hold quorum, and {ending}."
 
 
 def _names(nodes: list[Node]) -> str:

@@ -322,6 +322,11 @@ _Member = TypeVar("_Member", bound=Enum)
 _SYNTAX = "VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource=NAME | probe=PROBE]"
 
 
+def _affinity(text: str) -> Affinity | None:
+    """Parse an affinity. Windows Server 2003 calls Network "Class C"."""
+    return Affinity.NETWORK if text.replace(" ", "").casefold() == "classc" else _enum_member(Affinity, text)
+
+
 def parse_rule(text: str) -> PortRule | str:
     """Parse a rule, or return an error message. The result is not validated."""
     try:
@@ -329,6 +334,8 @@ def parse_rule(text: str) -> PortRule | str:
     except ValueError:
         return f"Port rule {text!r}: a quotation mark is not closed."
     columns = [token for token in fields if "=" not in token]
+    if " ".join(columns[4:6]).casefold() == "class c":
+        columns[4:6] = [Affinity.NETWORK.value]
     options = [token.partition("=") for token in fields if "=" in token]
     if not 4 <= len(columns) <= 6:
         return (
@@ -350,7 +357,7 @@ def parse_rule(text: str) -> PortRule | str:
         return f"Port rule {text!r}: {columns[3]!r} is not a mode; give Multiple, Single or Disabled."
     if len(columns) > 4 and mode is not FilteringMode.MULTIPLE:
         return f"Port rule {text!r}: affinity and load belong to the mode Multiple; leave {columns[4]!r} out."
-    affinity = _enum_member(Affinity, columns[4]) if len(columns) > 4 else Affinity.SINGLE
+    affinity = _affinity(columns[4]) if len(columns) > 4 else Affinity.SINGLE
     if affinity is None:
         return f"Port rule {text!r}: {columns[4]!r} is not an affinity; give None, Single or Network."
     load: int | None = None

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import structlog
 
+from clussvc.diagnostics.observed import is_current
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportNodeFault, SetResourceWarning
 from clussvc.model.config import Config, Node, Resource
@@ -83,8 +84,17 @@ class ClaimRelay:
         # A host process of an earlier release reports only its isolation.
         raised = {HEARTBEATS: outbox["isolation"], **outbox.get("warnings", {})}
         warnings = dict([(key, text[:NOTICE_LENGTH_MAX]) for key, text in raised.items() if text][:WARNINGS_MAX])
-        if warnings != self._reported:
+        if not self._is_assigned():
+            self._reported = None  # The log takes no report about an autonomous host whose node is no member.
+        elif warnings != self._reported:
             self._start("report", self._report, warnings)
+
+    def _is_assigned(self) -> bool:
+        config = self._access.config()
+        resource = config.resources.get(self._resource)
+        if resource is None or not config.groups[resource.group].autonomous:
+            return True
+        return config.groups[resource.group].owned == self._access.node_id() and is_current(self._access.view())
 
     def _start(self, name: str, job: Callable[..., None], *arguments: object) -> None:
         """Start a job, unless the previous job of that name is still running. The host process resends anything that is

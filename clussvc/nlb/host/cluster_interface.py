@@ -16,10 +16,12 @@ from clussvc.nlb.config.parameters import ClusterParameters
 from clussvc.nlb.mac import OperationMode, igmp_group
 from clussvc.nlb.nic import interface
 from clussvc.nlb.nic.arp_responder import ArpResponder
+from clussvc.nlb.nic.neighbours import solicit_neighbours
 from clussvc.nlb.nic.sysctl import acquire_settings, settings_for
 from clussvc.nlb.protocol.heartbeat import MTU_MIN
 
 RENEW_INTERVAL_MS = int(interface.EXTENSION_INTERVAL_S * 1000)
+SOLICIT_INTERVAL_MS = 1_000
 
 
 class ClusterInterface:
@@ -43,6 +45,8 @@ class ClusterInterface:
         self.up = True
         self._announced = False
         self._answers = False
+        self._solicit_ms: int | None = None
+        """When the neighbours are asked next; None while no answer is awaited."""
         self.mtu_problem = ""
         self.renew_ms = 0
         """When the virtual addresses must be renewed next."""
@@ -73,6 +77,17 @@ class ClusterInterface:
             self._announced = True
             self._responder.announce()
         self._answers = self._announced or isolated
+
+    def hears_neighbour(self, now: int, *, is_needed: bool) -> bool:
+        """Ask the neighbours for their addresses while that is needed, and return whether any was heard since."""
+        is_heard = self._responder.has_received and self._solicit_ms is not None
+        self._responder.has_received = False
+        if not is_needed:
+            self._solicit_ms = None
+        elif now >= (self._solicit_ms or 0):
+            self._solicit_ms = now + SOLICIT_INTERVAL_MS
+            solicit_neighbours(self.link.name)
+        return is_needed and is_heard
 
     def close(self) -> None:
         """Stop answering and leave the groups. The virtual addresses stay until they are removed or expire."""

@@ -49,6 +49,7 @@ from clussvc.nlb.protocol.messages import (
     HostView,
     LinkChanged,
     LogEvent,
+    NeighbourHeard,
     NlbAction,
     NlbEvent,
     NlbTick,
@@ -114,6 +115,7 @@ class NlbHost:
         self._facts_ms = 0
         """When the service read the newest facts that have arrived."""
         self._servers_stopping = False
+        self._is_autonomous = False
         self._draining_since_ms: int | None = None
         self.resumption = Resumption()
         self._count_ms = 0
@@ -206,7 +208,9 @@ class NlbHost:
         # A service of an earlier release does not relay claims. In a team, the master's map decides for all members.
         relayed = config.properties.hosts if facts.get("relays_claims") and not config.follows_master else ()
         self._handle(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
-        self._handle(NodesUp(hosts=config.hosts_on(facts["up"])))
+        self._is_autonomous = bool(facts.get("autonomous"))
+        # Without quorum, a host cannot know which hosts were added or started since.
+        self._handle(NodesUp(hosts=config.hosts_on(facts["up"]) if facts.get("current", True) else None))
         serving = config.hosts_on(facts["sharing"], only_started=True) if "sharing" in facts else None
         self._handle(HostsOnline(hosts=serving))
         self._handle(ResourcesOnline(names=self._online))
@@ -457,6 +461,8 @@ class NlbHost:
             now, self._config.cluster.period_ms, any_address=self.reach.accepts_any_traffic(now)
         ):
             self._handle(ClientTrafficSeen())
+        if self._interface.hears_neighbour(now, is_needed=self._is_autonomous and self._machine.doubts_reception):
+            self._handle(NeighbourHeard())
 
     def _handle(self, event: NlbEvent) -> None:
         self._perform(self._machine.handle(event, boottime_ms()))
@@ -556,6 +562,7 @@ class NlbHost:
                 *queries.probe_findings(self._config, self._probes.health).values(),
                 *(() if self._team_complete else (self._team.incomplete_reason(boottime_ms()),)),
             ],
+            "warnings": {**self.warnings, **({host_warnings.HEARTBEATS: self.isolation} if self.isolation else {})},
             "parameters_digest": self._config.digest,
             "trouble": self._failure or self._interface.mtu_problem,
         }

@@ -4,6 +4,7 @@ A host process needs *facts* that only the service knows: the current properties
 which nodes are up, and which resources are online on this node. One thread pushes the facts whenever they change, from
 the moment that this node owns the resource's group. Safety does not depend on this module: a host without facts takes
 no traffic, and if the node loses quorum the resource monitor suspends or terminates the host like any other resource.
+The host of an autonomous farm goes on, and gets the states of its node from the core instead of the log.
 Arbitration claims are relayed by :mod:`clussvc.nlb.host.claim_relay`.
 """
 
@@ -20,6 +21,9 @@ from typing import Any, Final
 
 import structlog
 
+from clussvc.autonomy.farms import admitted_nodes, is_autonomous_farm
+from clussvc.autonomy.observation import with_held_instances, without_silent_nodes
+from clussvc.diagnostics.observed import is_current
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
@@ -47,6 +51,8 @@ from clussvc.resource_manager.known_types import find_type
 
 IDLE_MS: Final = 500
 """How long the thread waits for a change when all hosts are up to date."""
+ALONE_MS: Final = 100
+"""The same without quorum, when no log entry announces that a server has started or failed."""
 GAP_MS: Final = 20
 RETRY_MS: Final = 50
 """Retry interval for a host that is not listening yet."""
@@ -199,7 +205,7 @@ class NlbHostManager:
 
     def ask(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
         """Send a request to the local host process of an NLB resource, and return its reply. Raises ClusterError."""
-        config, node = self._access.config(), self._access.node_id()
+        config, node = self._local_config(), self._access.node_id()
         for each in local_nlb_resources(config, node):
             if resource in (each.id, each.instance_of):
                 connection = HostConnection(self._directory, each.id)
@@ -221,26 +227,32 @@ class NlbHostManager:
                 return {"status": {key: value for key, value in status.items() if key not in ("events", "history")}}
             except ClusterError as error:
                 return {"status": {}, "detail": error.message}
-        here = local_nlb_resources(self._access.config(), self._access.node_id())
+        here = local_nlb_resources(self._local_config(), self._access.node_id())
         own = next((each for each in here if resource in (each.id, each.instance_of)), None)
         verdict = ClaimVerdict.GRANTED if own is None else verdict_of_local_host(self._directory, own.id, question)
         return {"verdict": verdict.value}
 
+    def _local_config(self) -> Config:
+        return with_held_instances(self._access.config(), self._access.view())
+
     def _run(self) -> None:
+        last_live: object = None
         last_config: Config | None = None
         due = False
         while not self._stopping.is_set():
             # Read the index first, so that a change made meanwhile ends the wait below.
             self._needed.clear()
-            index = self._access.view().index
+            view = self._access.view()
+            live = (view.held, view.heard, is_current(view)) if view.held else None
             try:
                 config = self._access.config()
             except ClusterError:
                 # There is nothing to push before the first configuration.
                 self._stopping.wait(IDLE_MS / 1000)
                 continue
-            if config is not last_config or due:
+            if config is not last_config or live != last_live or due:
                 last_config = config
+                last_live = live
                 with self._lock:
                     due = not self._push_all()
                 # During a burst of changes, push at most fifty times a second.
@@ -250,7 +262,8 @@ class NlbHostManager:
             if due:
                 self._stopping.wait(RETRY_MS / 1000)
             elif _uses_nlb(config):
-                self._access.wait_for_index(index + 1, IDLE_MS)
+                is_alone = view.held and not is_current(view)
+                self._access.wait_for_index(view.index + 1, ALONE_MS if is_alone else IDLE_MS)
             elif not self._stopping.is_set():
                 self._needed.wait()
 
@@ -276,7 +289,7 @@ class NlbHostManager:
 
     def _push_all(self) -> bool:
         """Bring every host on this node up to date. Return False if one must be retried."""
-        read_ms, config, node = boottime_ms(), self._access.config(), self._access.node_id()
+        read_ms, config, node = boottime_ms(), self._local_config(), self._access.node_id()
         self._last_logged = {each: note for each, note in self._last_logged.items() if each in config.resources}
         wanted = {each.id: each for each in local_nlb_resources(config, node)}
         for gone in self._hosts.keys() - wanted.keys():
@@ -288,10 +301,21 @@ class NlbHostManager:
         host = [self._push(config, resource, node, read_ms) for resource in wanted.values()]
         return all(host)
 
+    def _facts(self, config: Config, resource: Resource, node: NodeId) -> dict[str, Any]:
+        facts = facts_of(config, resource, node)
+        view = self._access.view()
+        if not is_current(view) and resource.id in view.held:
+            # A server that is not ready still gets clients if no other one is known to run.
+            alone = facts_of(without_silent_nodes(config, view), resource, node)
+            facts |= {"online": alone["online"], "unready": alone["unready"]}
+        if is_autonomous_farm(config, resource):
+            facts |= {"up": admitted_nodes(config, resource), "autonomous": True, "current": is_current(view)}
+        return facts
+
     def _push(self, config: Config, resource: Resource, node: NodeId, read_ms: int) -> bool:
         base = _base_of(config, resource)
         secret, other = self._secrets
-        facts = facts_of(config, resource, node) | {
+        facts = self._facts(config, resource, node) | {
             "relays_claims": True,
             "key": _derive_key(secret, base.id),
             "other_key": _derive_key(other, base.id) if other else "",

@@ -46,6 +46,8 @@ class ArpResponder:
         self._cluster_mac = cluster_mac
         self._own_mac = link.hardware
         self.answered = 0
+        self.has_received = False
+        """Set by every frame from another machine. The caller clears it."""
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
         try:
             program = b"".join(struct.pack("=HBBI", *instruction) for instruction in _FILTER)
@@ -70,9 +72,10 @@ class ArpResponder:
                 frame, where = self._socket.recvfrom(_FRAME_BYTES_MAX)
             except (BlockingIOError, OSError):
                 return
-            if not answer or where[2] == socket.PACKET_OUTGOING:
+            if where[2] == socket.PACKET_OUTGOING:
                 continue
-            reply = build_reply(frame, self._vips, self._cluster_mac, self._own_mac)
+            self.has_received = True
+            reply = build_reply(frame, self._vips, self._cluster_mac, self._own_mac) if answer else None
             if reply is not None:
                 # A link that goes down is reported elsewhere, and the neighbour repeats its request.
                 with contextlib.suppress(OSError):

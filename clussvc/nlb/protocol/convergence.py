@@ -30,8 +30,9 @@ messages in each direction. Only detecting a crashed host takes time, unless the
    that it takes no traffic (:mod:`.arbitration`). When heartbeats are lost, one side therefore serves all clients and
    the other hosts go on standby.
 
-If the cluster network is partitioned as well, the side without quorum takes no traffic. When two sides that both had a
-map meet again, the side with the weaker claim yields each bucket immediately, and they converge on one map.
+If the cluster network is partitioned as well, the side without quorum takes no traffic, unless the farm is autonomous.
+When two sides that both had a map meet again, the side with the weaker claim yields each bucket immediately, and they
+converge on one map.
 
 **Isolation.** If a host receives no heartbeats although the configuration shows other hosts as online, either it is
 the only one that works or it cannot receive. It does not adopt a new map immediately, because the others may still
@@ -82,6 +83,7 @@ from clussvc.nlb.protocol.messages import (
     LinkChanged,
     MapsReceived,
     NameReceived,
+    NeighbourHeard,
     NlbAction,
     NlbEvent,
     NlbTick,
@@ -192,6 +194,8 @@ class Convergence:
                 changed = self._standby.handle_verdict(event, now_ms)
             case ClientTrafficSeen():
                 changed, isolation.last_client_ms = isolation.record_frame(now_ms, local.cluster.period_ms), now_ms
+            case NeighbourHeard():
+                changed = isolation.record_frame(now_ms, local.cluster.period_ms)
             case QuorumChanged(held=held):
                 self._participation.quorum = held
             case SuspensionChanged(suspended=suspended):
@@ -515,6 +519,11 @@ class Convergence:
         alone = self._negotiation.converged and not self._peers.live
         silent = self._isolation.last_heartbeat_ms <= overdue_ms
         return self._running and not alone and silent and bool(self._isolation.expected_peers(self._local.id))
+
+    @property
+    def doubts_reception(self) -> bool:
+        """Whether this host waits for proof that it can receive, such as :class:`NeighbourHeard`."""
+        return self._isolation.isolated or self._isolation.suspected_since_ms is not None
 
     @property
     def deadman_ms(self) -> int:

@@ -118,6 +118,11 @@ class ClaimAnswered:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class NeighbourHeard:
+    """Another machine on the segment has answered or asked for an address, so this host can receive."""
+
+
+@dataclass(frozen=True, slots=True)
 class ClientTrafficSeen:
     """Frames for the virtual addresses have arrived since the last poll; see ``Convergence.needs_client_polling``."""
 
@@ -200,6 +205,7 @@ NlbEvent = (
     | HostsConfigured
     | ClaimAnswered
     | ClientTrafficSeen
+    | NeighbourHeard
     | QuorumChanged
     | SuspensionChanged
     | LinkChanged

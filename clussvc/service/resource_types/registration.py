@@ -133,6 +133,8 @@ class TypeRegistrar:
             if refusal is not None and refusal.code != "type-refused":
                 return False
         config = self._config()
+        if self._node not in config.nodes:
+            return True  # It was evicted meanwhile.
         report = _report(config, self._node, installed, broken)
         if report.faults:  # They also depend on the resources, whose changes do not wake this thread.
             self._recheck_s = time.monotonic() + RECHECK_S

@@ -42,6 +42,7 @@ class Machine:
     excused_until_us: int = -1
     """After a fault outside the safety assumptions has ended, the monitors have until this time to react."""
     monitors: dict[str, SimMonitor] = field(default_factory=dict)
+    started_autonomously: set[ResourceId] = field(default_factory=set)
     occupied: set[str] = field(default_factory=set)
     """The monitors that may run something, as marked in their directories."""
     last_will: tuple[int, bytes] | None = None
@@ -126,7 +127,11 @@ class Machine:
         return running
 
     def all_running(self) -> dict[ResourceId, int]:
-        return self.running
+        """Return those to which the rules R1 to R4 apply. :mod:`tests.simulation.autonomy` checks the others."""
+        running = self.running
+        for resource in self.started_autonomously:
+            running.pop(resource, None)
+        return running
 
     def all_online(self) -> set[ResourceId]:
         return {resource for monitor in self.monitors.values() for resource in monitor.online()}

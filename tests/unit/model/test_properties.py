@@ -125,6 +125,7 @@ def test_group_listing_matches_mscs() -> None:
         ("M", "AntiAffinityClassNames", ()),
         ("S", "GroupType", "failover"),
         ("D", "MaxInstances", 0),
+        ("S", "QuorumRequired", "auto"),
         ("D", "FailbackDelay", 10),
         ("S", "FailoverDelay", "0"),
         ("D", "SuspendTimeout", 60),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
+from clussvc.autonomy.observation import online_instances
 from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.history import absences, availability, incidents, operations, past
@@ -102,7 +103,12 @@ class EvidenceCollector:
         name, began_ms = self._access.config().node_name(view.node), self._now_ms - view.outage_ms
         message = f"Node {name} has run no groups since {format_time(began_ms)}: {view.outage_because}."
         record = Record(name=OWN_LOSS, message=message, kind="node", object=name, node=name, severity=Severity.WARNING)
-        return [HistoryEntry(cursor=2**62, at_ms=began_ms, record=replace(record, because=view.outage_because))]
+        records = [replace(record, because=view.outage_because)]
+        event = "group.kept_running" if view.incarnation else "group.started_alone"
+        for group in online_instances(self._access.config(), view):
+            message = f"Group {group.name} runs on {name} without quorum."
+            records.append(Record(name=event, message=message, kind="group", object=group.name, node=name))
+        return [HistoryEntry(cursor=cursor, at_ms=began_ms, record=own) for cursor, own in enumerate(records, 2**62)]
 
     def _node_events(self, until_ms: int) -> list[HistoryEntry]:
         """Return the losses and returns of all nodes up to that time, and some later ones. 0 means now."""

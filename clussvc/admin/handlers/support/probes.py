@@ -95,7 +95,8 @@ def host_statuses(access: ClusterAccess, resource: Resource, properties: NlbProp
         statuses = {here: access.ask_balancer(resource.id, question)}
     except ClusterError:
         statuses = {here: {}}
-    up = [node.name for node in config.nodes.values() if node.up and node.name != here]
+    heard = access.view().heard if config.groups[resource.group].autonomous else frozenset()
+    up = [node.name for node in config.nodes.values() if (node.up or node.id in heard) and node.name != here]
     if others := [name for name in up if properties is not None and properties.host(name)]:
         answers = access.inquire({"topic": "nlb", "resource": resource.id, "question": question}, others)
         for name, answer in answers.items():

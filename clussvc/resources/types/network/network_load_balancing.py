@@ -20,6 +20,7 @@ The resource is meant for a parallel group, with one instance on each node. It m
 from __future__ import annotations
 
 import contextlib
+import re
 import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -64,6 +65,7 @@ SERVER_STOP_NOTICE_S: Final = 1.0
 STOP_GRACE_MS: Final = 2_000
 """Time for the host process to announce that it is leaving. It takes a few milliseconds."""
 HOST_PROCESS: Final = "clussvc.balancer.main"
+_CLASS_C: Final = re.compile(r"multiple\W+class\s*c\b", re.IGNORECASE)
 
 
 def _nlb_property(
@@ -251,6 +253,8 @@ class NetworkLoadBalancing(ResourceType):
     def check_change(cls, change: Change) -> Iterable[Verdict]:
         """Describe the restart that a change needs. Most changes need none."""
         farm, names = change.new, [name for name in change.changed if name in RESTART_PROPERTIES]
+        if farm.cluster.level < 4 and _CLASS_C.search(str(farm.stored.get("PortRules", ""))):
+            yield Verdict.refusal("PortRules", "earlier releases do not know ClassC. Write Network, which is the same")
         if not names or not farm.online:
             yield Verdict.effect("")
             return

@@ -128,6 +128,7 @@ function farmCard(farm) {
         ["Address ", h("span.mono", farm.cluster_ip), ", group ", groupLink(farm.group), ", "],
         rules.length === 1 ? `port rule ${rules[0]}` : plural(rules.length, "port rule"),
       ),
+      farm.tolerance && h("p.muted", farm.tolerance),
       problems(farm),
     ),
     table(heads, farm.hosts.map((each) => hostRow(farm, each)), { empty: "It has no hosts; nlb addhost adds one." }),

@@ -79,7 +79,7 @@ export function impactOf({ data, text, notes, risks }) {
   const explained = warnings.some((each) => each.code.includes("quorum"));
   const unlisted = warnings.filter((each) => each.code !== "deletes-running"); // The section Deletes shows those.
   return [
-    quorum_lost && !explained && notice("bad", "The cluster would lose quorum, and every group would stop."),
+    quorum_lost && !explained && notice("bad", "The cluster would lose quorum, and the groups that need it would stop."),
     unlisted.map((each) => notice(quorum_lost && each.code.includes("quorum") ? "bad" : "warn", each.text)),
     h(
       "div.impacts",

@@ -76,6 +76,7 @@ from clussvc.global_update.updates import (
     RemoveNode,
     RemovePossibleOwner,
     Rename,
+    ReportAutonomousRun,
     ReportInterfaces,
     ReportInterruption,
     ReportLeaseNeed,
@@ -181,7 +182,7 @@ VALUES: st.SearchStrategy[PropertyValue] = st.one_of(
 COMMON_NAMES = [
     *("FailoverThreshold", "failoverperiod", "AutoFailbackType", "PersistentState", "RestartAction"),
     *("Description", "TimingProfile", "UtcOffsetMinutes", "Name", "Colour"),
-    *("GroupType", "GroupType", "MaxInstances"),
+    *("GroupType", "GroupType", "MaxInstances", "QuorumRequired"),
     *("QuarantineThreshold", "FencingRequired", "DynamicVotes", "Action", "Order", "Role", "Priority"),
 ]
 COMMON = st.dictionaries(st.sampled_from(COMMON_NAMES), st.none() | VALUES, max_size=2)
@@ -301,6 +302,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         revision=st.builds(Revision, number=SMALL, outcome=st.just("running"), content=st.just(b""), operation=SMALL),
     ),
     st.builds(ReportStops, node=NODES, killed=st.dictionaries(RESOURCES, TEXTS), gone=st.tuples(RESOURCES)),
+    st.builds(ReportAutonomousRun, group=GROUPS, node=NODES, throughout=st.booleans()),
     st.builds(ReportResourceEvent, resource=RESOURCES, node=NODES, text=TEXTS, error=st.booleans()),
     st.builds(ReportReloadFailure, resource=RESOURCES, node=NODES, reason=TEXTS, rejected=PRIVATE, last_good=PRIVATE),
     st.builds(

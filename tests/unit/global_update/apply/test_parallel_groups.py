@@ -404,7 +404,9 @@ def test_numbers_beyond_the_last_instance_are_free() -> None:
     )
 
 
-@pytest.mark.parametrize(("kind", "own"), [("group", {"GroupType", "MaxInstances"}), ("resource", set())])
+@pytest.mark.parametrize(
+    ("kind", "own"), [("group", {"GroupType", "MaxInstances", "QuorumRequired"}), ("resource", set())]
+)
 def test_instances_inherit_every_other_common_property(kind: str, own: set[str]) -> None:
     """A new property is inherited without being listed anywhere but in the property table."""
     world = parallel_nodes().do(SetLevel(level=LEVEL_MAX))

@@ -1,0 +1,1 @@
+"""Autonomous groups: parallel groups whose instances share nothing, and run without quorum."""

@@ -1,0 +1,89 @@
+"""A farm with default settings serves down to its last host."""
+
+import os
+import signal
+
+import pytest
+
+from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.cluster import Cluster
+from tests.lab.nlb_farm import FARM, HOST_PROCESS, SERVER, open_farm
+
+HOSTS = ("NODE1", "NODE2", "NODE3")
+
+
+@pytest.fixture
+def farm(tmp_path_factory):
+    with Lab(directory=tmp_path_factory.mktemp("lab"), nodes=3) as lab:
+        opened = open_farm(Cluster(lab), "vm", HOSTS)
+        opened.wait_converged(*HOSTS)
+        yield opened
+
+
+def server_of(node):
+    return next((process.pid for process in node.processes() if str(SERVER) in process.argv), None)
+
+
+def wait_served_by(farm, *names):
+    eventually(lambda: set(farm.answers(60)) == set(names), f"only {names} answer", timeout_s=60)
+
+
+def test_the_last_host_serves_restarts_and_reboots(farm):
+    last = farm.lab[1]
+    wait_served_by(farm, *HOSTS)
+    assert farm.health(last)["survives"] == 2
+    host = farm.host_process(last)
+
+    farm.lab[3].crash()
+    farm.wait_converged("NODE1", "NODE2")
+    farm.lab[2].crash()
+    farm.wait_converged("NODE1")
+    eventually(lambda: "has no quorum" in farm.nlb_output("health", on=last), "quorum is lost")
+
+    assert farm.answers(60) == {"NODE1": 60}
+    health = farm.health(last)
+    assert (health["health"], health["serving"], health["survives"]) == ("degraded", 1, 0)
+    os.kill(server_of(last), signal.SIGKILL)
+    wait_served_by(farm, "NODE1")
+    assert farm.host_process(last) == host
+
+    last.crash()
+    farm.restart(last)
+    wait_served_by(farm, "NODE1")
+
+    processes = farm.host_process(last), server_of(last)
+    farm.restart(farm.lab[2])
+    farm.restart(farm.lab[3])
+    eventually(lambda: farm.health(last)["health"] == "ok", "the log knows that all serve", timeout_s=60)
+    wait_served_by(farm, *HOSTS)
+    assert (farm.host_process(last), server_of(last)) == processes
+
+
+def test_a_host_that_was_evicted_while_down_learns_it_without_quorum(farm):
+    evicted = farm.lab[3]
+    evicted.crash()
+    eventually(lambda: "Down" in farm.cluster.command("node", "NODE3"), "NODE3 is down")
+    farm.cluster.command("node", "NODE3", "/evict")
+    eventually(lambda: "NODE3" not in farm.cluster.command("node"), "the eviction is complete")
+    farm.lab[2].crash()
+    eventually(lambda: "has no quorum" in farm.nlb_output("health", on=farm.lab[1]), "quorum is lost")
+
+    farm.restart(evicted)
+
+    eventually(lambda: "permit.withdrawn" in evicted.log.read_text(), "NODE3 has asked NODE1", timeout_s=60)
+    assert farm.answers(60) == {"NODE1": 60}
+    assert not any(process.runs(HOST_PROCESS) for process in evicted.processes())
+    assert server_of(evicted) is None
+
+
+def test_a_stopped_host_stays_stopped_as_the_last_one(farm):
+    last = farm.lab[1]
+    farm.nlb("stop", f"{FARM}:NODE1")
+    farm.wait_converged("NODE2", "NODE3")
+    for node in farm.lab.nodes:
+        node.crash()
+
+    farm.restart(last)
+
+    eventually(lambda: server_of(last), "the instance has started", timeout_s=60)
+    assert farm.answers(20) == {None: 20}

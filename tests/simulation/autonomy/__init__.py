@@ -1,0 +1,1 @@
+"""Groups that run without quorum."""

@@ -1,0 +1,14 @@
+"""Runs a range of seeds: ``python -m tests.simulation.autonomy FIRST LAST``."""
+
+import sys
+
+from tests.simulation.autonomy.scenario import Scenario
+
+failures = 0
+for seed in range(int(sys.argv[1]), int(sys.argv[2]) + 1):
+    try:
+        Scenario(seed).run()
+    except AssertionError as error:
+        failures += 1
+        print(f"seed {seed}: {error}")
+sys.exit(f"{failures} seeds failed" if failures else 0)
