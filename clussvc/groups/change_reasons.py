@@ -41,25 +41,20 @@ def move_reason(config: Config, group: Group) -> StateChangeReason | None:
     if group.move.cause is not MoveCause.DEPENDENCY or group.owner is None:
         return REASON_BY_CAUSE[group.move.cause]
     below = (member for provider in firm_providers(config, group) for member in instances_or_self(config, provider))
-    reasons = {_provider_reason(config, provider) for provider in below}
-    if StateChangeReason.ADMINISTRATOR in reasons:
-        return StateChangeReason.ADMINISTRATOR
-    follows = any(reason is not None and reason.is_planned for reason in reasons)
+    follows = any(_stops_as_planned(config, provider) for provider in below)
     if follows or unmet_requirement(config, group, Availability.ONLINE) is None:
         return StateChangeReason.MOVE
     return StateChangeReason.DEPENDENCY
 
 
-def _provider_reason(config: Config, group: Group) -> StateChangeReason | None:
-    """Return why a provider is about to stop, if it is."""
+def _stops_as_planned(config: Config, group: Group) -> bool:
     if group.released:
-        return None
-    if group.move is not None:
-        return move_reason(config, group)
+        return False
+    if (reason := move_reason(config, group)) is not None:
+        return reason.is_planned
     if group.instance_of is not None and not may_be_running(config, group):
-        return None  # Another instance has served since this one was stopped.
-    is_requested = availability(config, group) in (Availability.OFFLINE, Availability.MOVING)  # A stop or a restart.
-    return StateChangeReason.ADMINISTRATOR if is_requested else None
+        return False  # Another instance has served since this one was stopped.
+    return availability(config, group) in (Availability.OFFLINE, Availability.MOVING)
 
 
 def stop_reason(group: Group, resource: Resource, local: LocalResource, *, restarts: bool = False) -> StateChangeReason:

@@ -228,7 +228,7 @@ class Resource(Protocol):
         ``reason.value`` is ``Move``, ``Failover``, ``Restart``, ``Shutdown`` (of the node), ``Dependency``,
         ``Administrator``, ``Rundown`` (the node terminates everything) or ``Unknown``. ``reason.is_planned`` is true
         for ``Move``, ``Shutdown`` and ``Administrator``. A group that follows a provider's planned stop gets ``Move``
-        or ``Administrator`` too. The first start after a stop of the whole cluster is a ``Move``. ``Unknown`` is for a
+        too. The first start after a stop of the whole cluster is a ``Move``. ``Unknown`` is for a
         probe, and for the termination of a resource that stays failed. ``FailedMove`` of MSCS is defined but never
         sent: a group that cannot start at its target continues with ``Failover``.
         """

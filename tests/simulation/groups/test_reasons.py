@@ -47,6 +47,8 @@ class Story:
             verb = "start" if isinstance(command, BringOnline) else "stop"
             name = command.resource.partition("-")[2]
             expected = exceptions.get(f"{verb}_{name}", exceptions.get(verb, reason))
+            if name == "app" and expected == "Administrator" and world.config.groups[self.web].provider_names:
+                expected = "Move"  # It only follows its provider, so a network name must keep its DNS records.
             assert command.reason.value in expected.split(), command
         self.commands.clear()
 
