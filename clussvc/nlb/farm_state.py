@@ -284,7 +284,7 @@ def _host_problems(
     known = {
         HostCondition.DRAINING: ("nlb-host-stopped", "accepts no new clients since a drainstop", start),
         HostCondition.STOPPED: ("nlb-host-stopped", "is stopped", start),
-        HostCondition.SUSPENDED: ("nlb-host-stopped", "is suspended", f"Run 'nlb resume {target}', and then start it."),
+        HostCondition.SUSPENDED: ("nlb-host-stopped", "is suspended", f"Resume it: nlb resume {target}. {start}"),
         HostCondition.OFFLINE: ("nlb-host-offline", "is offline", online),
         HostCondition.DOWN: (
             "nlb-host-down",

@@ -331,7 +331,7 @@ WRITABLE: Final = {
     "FailbackWindowEnd AntiAffinityClassNames GroupType MaxInstances FailbackDelay FailoverDelay SuspendTimeout "
     "FailoverOrder FailoverFollows Priority Uses StrictAntiAffinity FirmDependencies FirmLocalDependencies "
     "SoftDependencies SoftLocalDependencies NodeConditions PreferredSite SiteFailover SecretProperties "
-    "MinHealthyTime RecoveryTime",
+    "MinHealthyTime RecoveryTime QuorumRequired",
     "resource": "Description SeparateMonitor PersistentState LooksAlivePollInterval IsAlivePollInterval RestartAction "
     "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled SecretProperties",
     "fence": "Description Action Order Timeout Verify Enabled SecretProperties",

@@ -62,6 +62,7 @@ _LABELS: Final = {
     "MaxInstances": "Maximum instances",
     "FailbackDelay": "Wait before failback",
     "FailoverDelay": "Wait before failover",
+    "QuorumRequired": "Quorum required",
     "RecoveryTime": "Recovery time objective",
     "SuspendTimeout": "Longest suspension",
     "MinHealthyTime": "Minimum healthy time",

@@ -35,7 +35,7 @@ def run(access, tmp_path, capsys):
 
     def typed(line, *, data=False):
         program, *words = shlex.split(line)
-        if program == "cluster" and not data and is_linux_style(words):
+        if program == "cluster" and not data and (words[0] == "nlb" or is_linux_style(words)):
             return run_linux_style([*words, "--socket", socket]), "".join(capsys.readouterr())
         code = (nlb_main.execute if program == "nlb" else execute)(tuple(words), json=data, socket_path=socket)
         out, err = capsys.readouterr()
@@ -177,7 +177,7 @@ def test_the_last_serving_host_restarts_last_and_with_a_warning(run, kind):
 
 def test_all_health_commands_say_how_many_failures_a_farm_survives(run):
     assert run("nlb addhost FARM NODE3")[0] == 0
-    commands = ("nlb health", "nlb diagnose", "cluster nlb status", "cluster nlb diagnose")
+    commands = ("nlb health", "nlb diagnose", "cluster nlb status FARM", "cluster nlb diagnose FARM")
     for command in commands:
         assert "FARM needs no quorum, and survives 2 node failures." in run(command)[1]
 
@@ -194,7 +194,7 @@ SHARED = [
     "cluster resource create Disk --group FARM --type 'Physical Disk'",
     "cluster resource create Address --group FARM --type 'IP Address'",
     "cluster resource create Replica --group FARM --type 'PostgreSQL Copy'",
-    "cluster group set FARM 'FirmDependencies=Cluster Group'",
+    "cluster group set FARM 'FirmDependencies=Cluster Group' --force",
 ]
 
 

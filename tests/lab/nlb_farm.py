@@ -136,6 +136,13 @@ class Farm:
         self.lab.node_ip(node, ROUTE)
         node.start_service()
 
+    def require_quorum(self, value: str) -> None:
+        """Restart all hosts with another value of QuorumRequired."""
+        self.cluster.command("group", FARM, "/offline", "/wait:60")
+        self.cluster.command("group", FARM, "/prop", f"QuorumRequired={value}")
+        self.cluster.command("group", FARM, "/online", "/wait:60")
+        self.wait_converged(*self.states(self.lab[1]))
+
     def change_mode(self, mode: str, *more: str) -> None:
         """Take all hosts offline, change the operation mode and any further properties, and bring them online."""
         self.cluster.command("group", FARM, "/offline", "/wait:60")

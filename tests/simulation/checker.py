@@ -229,6 +229,9 @@ class InvariantChecker:
         self.counts["starts"] += 1
         config = machine.config
         known = config.resources.get(resource) if config is not None else None
+        if known is not None and config.groups[known.group].autonomous:
+            machine.started_autonomously.add(resource)
+            return
         # A command may wait in a frozen monitor while the resource is deleted or moved.
         home = known.group if known is not None else self._groups.get(resource)
         group = config.groups.get(home) if config is not None and home is not None else None

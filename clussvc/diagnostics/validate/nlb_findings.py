@@ -12,6 +12,7 @@ from clussvc.diagnostics.status.nlb_health import RUNNING, silent_host
 from clussvc.global_update.instances import resource_instances
 from clussvc.model.config import Config, Resource
 from clussvc.model.problems import Problem
+from clussvc.model.suggestions import advice
 from clussvc.nlb.farm_state import Farm, farm_of
 
 _AREA = "nlb"
@@ -84,14 +85,17 @@ def _mismatches(config: Config, farm: Farm) -> Iterator[Problem]:
         node = config.node_named(host.node)
         if node is None:
             text = f"{host.node} is a host, but not a node of this cluster"
-            yield subject.warning("nlb-hosts-mismatch", text, "Remove it with 'cluster nlb remove-host'.")
+            remedy = advice("Remove it:", "nlb remove-host", farm=name, node=host.node)
+            yield subject.warning("nlb-hosts-mismatch", text, remedy)
         elif possible is not None and node.id not in possible:
             text = f"{host.node} is a host, but not a possible owner of {name!r}"
-            yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'cluster resource add-owner'.")
+            remedy = advice("Add it:", "resource add-owner", resource=name, node=host.node)
+            yield subject.warning("nlb-hosts-mismatch", text, remedy)
     for node in config.nodes.values():
         if (possible is None or node.id in possible) and properties.host(node.name) is None:
             text = f"{node.name} is a possible owner of {name!r}, but is not in HostParameters"
-            yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'cluster nlb add-host'.")
+            remedy = advice("Add it:", "nlb add-host", farm=name, node=node.name)
+            yield subject.warning("nlb-hosts-mismatch", text, remedy)
     for node_name in properties.admin_states:
         if properties.host(node_name) is None:
             text = f"HostStates names {node_name!r}, which is not a host, so the entry has no effect"

@@ -9,7 +9,6 @@ from tests.cli.fake_nlb_host import BALANCING
 from tests.cli.next_steps.user import APP, covers
 
 HOST = f"{APP}#2"
-UNFIXED = pytest.mark.xfail(reason="the suggested command cannot be pasted")
 
 
 @pytest.fixture
@@ -23,7 +22,7 @@ def user(user):
 
 
 @covers("nlb-host-stopped")
-@pytest.mark.parametrize("verb", ["stop", "drainstop", pytest.param("suspend", marks=UNFIXED)])
+@pytest.mark.parametrize("verb", ["stop", "drainstop", "suspend"])
 def test_a_stopped_host(user, verb):
     user.run(f"nlb {verb} {{app}}:n2")
     if verb == "suspend":
@@ -127,7 +126,6 @@ def test_a_silent_host(user):
 
 @covers("nlb-hosts-mismatch")
 @pytest.mark.parametrize("line", ["add-owner {app} n3", "remove-owner {app} n2 --force"])
-@UNFIXED
 def test_hosts_that_are_not_the_possible_owners(user, line):
     user.view = "cluster validate {app}"
     user.run(f"cluster resource {line}")
@@ -140,3 +138,18 @@ def test_nlb_diagnose_suggests_the_same_command(user):
     assert line in user.run("nlb diagnose {app}", exits=None)
     user.paste(line)
     assert line not in user.run("nlb diagnose {app}", exits=None)
+
+
+@covers("nlb-needs-quorum")
+def test_a_farm_that_needs_quorum(user):
+    user.run("cluster group set {app} QuorumRequired=1")
+    user.world.crash("n3")
+    user.view = "cluster validate {app}"
+    user.fix("nlb-needs-quorum")
+
+
+@covers("nlb-without-quorum")
+def test_a_farm_that_serves_without_quorum(user):
+    user.world.crash("n2", "n3")
+    user.wait()
+    user.inspect("nlb-without-quorum", "has no quorum and runs only", exits=None)

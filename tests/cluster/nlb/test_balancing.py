@@ -242,10 +242,11 @@ def test_a_killed_host_is_replaced_by_the_others(farm: Farm) -> None:
     farm.wait_converged(*HOSTS)
 
 
-def test_a_host_with_a_frozen_service_takes_no_traffic(farm: Farm) -> None:
+def test_a_host_with_a_frozen_service_takes_no_traffic_if_it_needs_quorum(farm: Farm) -> None:
     """A frozen service stops extending its monitor's lease, so the monitor suspends the host. The others
     take over.
     """
+    farm.require_quorum("1")
     farm.lab[3].freeze_service()
     try:
         eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "no client reaches NODE3")
@@ -257,6 +258,7 @@ def test_a_host_with_a_frozen_service_takes_no_traffic(farm: Farm) -> None:
     finally:
         farm.lab[3].thaw()
     farm.wait_converged(*HOSTS)
+    farm.require_quorum("auto")
 
 
 def test_a_frozen_machine_stops_taking_traffic(farm: Farm) -> None:

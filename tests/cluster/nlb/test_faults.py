@@ -46,7 +46,7 @@ print(json.dumps(list(answers.values())))
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Farm]:
     with Lab(directory=directory, nodes=3) as lab:
-        farm = open_farm(ConsistentCluster(lab), LONG_LEASE, HOSTS)
+        farm = open_farm(ConsistentCluster(lab), LONG_LEASE, HOSTS, needs_quorum=True)
         farm.nlb("rule", FARM, "add", "All 80 UDP Multiple None")
         yield farm
 

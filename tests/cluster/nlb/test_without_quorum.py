@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from cluster_cli.lab import hiccups
 from cluster_cli.lab.lab import Lab, eventually
 from tests.lab.cluster import Cluster
 from tests.lab.nlb_farm import FARM, HOST_PROCESS, SERVER, open_farm
@@ -15,7 +16,7 @@ HOSTS = ("NODE1", "NODE2", "NODE3")
 @pytest.fixture
 def farm(tmp_path_factory):
     with Lab(directory=tmp_path_factory.mktemp("lab"), nodes=3) as lab:
-        opened = open_farm(Cluster(lab), "vm", HOSTS)
+        opened = open_farm(Cluster(lab), "vm", HOSTS, affinity="Single")
         opened.wait_converged(*HOSTS)
         yield opened
 
@@ -87,3 +88,22 @@ def test_a_stopped_host_stays_stopped_as_the_last_one(farm):
 
     eventually(lambda: server_of(last), "the instance has started", timeout_s=60)
     assert farm.answers(20) == {None: 20}
+
+
+def test_clients_keep_their_hosts_and_connections_through_a_stall_of_the_network(farm):
+    wait_served_by(farm, *HOSTS)
+    before = farm.clients("connect", 30)
+
+    with farm.idle_connections(30) as answers:
+        with hiccups.stalled_network(farm.lab):
+            eventually(lambda: all("node.releasing" in node.log.read_text() for node in farm.lab.nodes), "leases end")
+        farm.wait_converged(*HOSTS)
+
+    assert answers == before
+    assert farm.clients("connect", 30) == before
+
+
+def test_a_start_after_a_finished_drain_cancels_nothing(farm):
+    farm.nlb("drainstop", f"{FARM}:NODE2", "/wait:60")
+
+    assert "cancelled" not in farm.nlb("start", f"{FARM}:NODE2")

@@ -71,11 +71,8 @@ class FarmWorld(World):
                 raise Violation("one instance", f"{machine.name} starts {resource} beside {sorted(machine.running)}")
             if resource in machine.running:
                 raise Violation("one instance", f"{machine.name} starts {resource} twice")
-        if config.groups[config.resources[resource].group].autonomous:
-            machine.started_autonomously.add(resource)
-        else:
-            machine.started_autonomously.discard(resource)
-            self._check_leased_start(machine, resource, epoch)
+        machine.started_autonomously.discard(resource)
+        self._check_leased_start(machine, resource, epoch)
 
     def _start(self, machine, restart_state=None, sent=0):
         super()._start(machine, restart_state, sent)

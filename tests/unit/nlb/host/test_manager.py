@@ -86,6 +86,7 @@ def access(tmp_path: Path) -> FakeAccess:
     changes: list[list[Any]] = [
         ["Group", "create", "WEB"],
         ["Group", "set_properties", "WEB", [{"name": "GroupType", "text": "parallel"}], []],
+        ["Group", "set_properties", "WEB", [{"name": "QuorumRequired", "text": "1"}], []],
         ["Group", "create", "OTHER"],
         ["Resource", "create", "NLB", "Network Load Balancing", "WEB", False, [], [
             {"name": "ClusterIPAddress", "text": "10.0.0.200"},
