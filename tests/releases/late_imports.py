@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 PACKAGES = ("clussvc", "cluster_cli")
-LEVEL_4 = ("clussvc.metrics.recovery",)
+LEVEL_4 = ("clussvc.metrics.recovery", "clussvc.metrics.farms")
 """Modules that are imported only at a functional level which the release cannot have."""
 
 
