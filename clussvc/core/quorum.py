@@ -32,6 +32,7 @@ from clussvc.quorum.disk.messages import (
     DiskRewritten,
     YieldDisk,
 )
+from clussvc.quorum.disk.owner import RESET_INDEX_JUMP
 from clussvc.quorum.disk_ownership import DiskOwnership
 from clussvc.quorum.lease import QuorumLease
 from clussvc.quorum.majority import votes_needed
@@ -244,6 +245,7 @@ class QuorumState:
             and not disk.owns
             and (config is None or may_own_quorum_disk(config, context.node))
             and (unfit_owner or context.now_ms >= disk.suspects_at_ms(context.table))
+            and not self._hears_forced_quorum()
         )
         if disk.owns and disk.yields_to is None:
             self._loses_tie = config is not None and self._other_half_is_preferred(config, disk.suspect_ms)
@@ -255,6 +257,13 @@ class QuorumState:
         if (wanted, client_networks) != (self._seeking.wanted, self._seeking.client_networks):
             self._seeking = SeekQuorumDisk(wanted=wanted, client_networks=client_networks)
             context.actions.append(self._seeking)
+
+    def _hears_forced_quorum(self) -> bool:
+        """Return whether a member seems to have given up this disk. A forced quorum makes its log index jump."""
+        context = self._context
+        heartbeats = context.table.recent(context.timing.lease_ms, context.now_ms).values()
+        members = (heartbeat for heartbeat in heartbeats if heartbeat.phase is NodePhase.MEMBER)
+        return any(heartbeat.index > context.index + RESET_INDEX_JUMP // 2 for heartbeat in members)
 
     def _owner_cannot_serve(self, links: LinkMatrix) -> bool:
         """Return whether the disk's owner has been unable to serve for a lease.
