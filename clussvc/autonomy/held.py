@@ -173,9 +173,7 @@ class HeldInstances:
         return [group for group in others if not standing.is_active or (group.instance_of or group.id) in leaving]
 
     def _detached(self, config: Config, resource: Resource, standing: Standing) -> Resource:
-        permit = self.consulted.permit
-        is_outdated = permit.position > (config.quorum.generation, standing.index)
-        is_barred = is_outdated and resource.id not in permit.resources
+        is_barred = self.consulted.permit.bars(resource.id, (config.quorum.generation, standing.index))
         return replace(resource, restarting=False, persistent_state=resource.persistent_state and not is_barred)
 
 

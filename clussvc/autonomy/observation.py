@@ -12,6 +12,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView
+from clussvc.nlb.balancers import is_stopped_host
 
 
 def with_held_instances(config: Config, view: LiveView) -> Config:
@@ -56,6 +57,17 @@ def online_instances(config: Config, view: LiveView) -> list[Group]:
         if resource is not None and resource.persistent_state:
             states.setdefault(resource.group, set()).add(held.state)
     return [config.groups[group] for group, found in states.items() if found == {ResourceState.ONLINE}]
+
+
+def serving_since(config: Config, view: LiveView, now_ms: int) -> dict[GroupId, int]:
+    """Return the time since which each autonomous instance has been serving on this node."""
+    since = {}
+    for instance in online_instances(config, view):
+        held = [resource for resource in config.resources_of(instance.id) if resource.id in view.held]
+        if not any(is_stopped_host(resource, config.node_name(view.node)) for resource in held):
+            durations = (view.held[resource.id].online_ms for resource in held if resource.persistent_state)
+            since[instance.id] = now_ms - min(durations)
+    return since
 
 
 def describe_running(config: Config, view: LiveView) -> str:

@@ -1,24 +1,34 @@
 """What a node may run without quorum, according to one configuration.
 
 A node's stored configuration may be old. It therefore asks its peers for a *permit*, stores the newest one, and obeys
-it until its own configuration has caught up. A permit only ever takes resources away.
+it until its own configuration has caught up. A permit only ever takes resources away. So does the roster of a farm,
+which also reaches a node that can ask nobody.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.global_update.instances import possible_nodes
 from clussvc.model.config import Config, Group
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.states import MoveCause
 from clussvc.nlb.balancers import is_stopped_host
+from clussvc.nlb.roster import Roster
 
 FIRST_QUERY_MS: Final = 5_000
 """How long a starting service waits for the cluster before it considers running anything alone."""
 QUERY_INTERVAL_MS: Final = 2_000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Exclusion:
+    """A farm's host on this node, and the roster that has left it out."""
+
+    resource: str
+    roster: Roster
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,11 +38,32 @@ class Permit:
     generation: int = 0
     index: int = 0
     resources: tuple[str, ...] = ()
+    exclusions: tuple[Exclusion, ...] = ()
+    """What is known from later positions."""
 
     @property
     def position(self) -> tuple[int, int]:
         """Orders permits by age. A forced quorum raises the generation, and may lower the index."""
         return self.generation, self.index
+
+    def bars(self, resource: str, applied: tuple[int, int]) -> bool:
+        """Return whether the resource must not run on a node whose configuration is at that position."""
+        if any(found.resource == resource and found.roster.position > applied for found in self.exclusions):
+            return True
+        return self.position > applied and resource not in self.resources
+
+    def updated(self, other: Permit) -> Permit:
+        """Return the newer permit, with the exclusions that are newer still."""
+        if other.position <= self.position:
+            return self
+        kept = tuple(found for found in self.exclusions if found.roster.position > other.position)
+        return replace(other, exclusions=kept)
+
+    def obeying(self, roster: Roster, host: str, node: NodeId) -> Permit:
+        """Return the permit after the node's host has heard a roster."""
+        if node in roster.nodes or roster.position <= self.position or self.bars(host, self.position):
+            return self
+        return replace(self, exclusions=(*self.exclusions, Exclusion(resource=host, roster=roster)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,8 +88,7 @@ def conclude(stored: Permit, answers: Iterable[PeerAnswer]) -> PeersConsulted:
     newest = stored
     may_start = True
     for answer in answers:
-        if answer.permit.position > newest.position:
-            newest = answer.permit
+        newest = newest.updated(answer.permit)
         if answer.objects:
             may_start = False
     return PeersConsulted(permit=newest, may_start=may_start)
@@ -72,6 +102,16 @@ def permit_for(config: Config, index: int, node: NodeId) -> Permit:
             if resource.persistent_state and not is_stopped_host(resource, config.node_name(node)):
                 resources.append(resource.id)
     return Permit(generation=config.quorum.generation, index=index, resources=tuple(resources))
+
+
+def roster_for(config: Config, index: int, farm: ResourceId) -> Roster:
+    """Return the nodes whose permits include an instance of a parallel group's resource."""
+    nodes = []
+    for node in sorted(config.nodes):
+        permitted = permit_for(config, index, node).resources
+        if any(config.resources[ResourceId(key)].instance_of == farm for key in permitted):
+            nodes.append(node)
+    return Roster(generation=config.quorum.generation, index=index, nodes=tuple(nodes))
 
 
 def own_instances(config: Config, node: NodeId) -> list[Group]:
@@ -92,6 +132,6 @@ def _stays(config: Config, instance: Group, node: NodeId) -> bool:
     if not instance.autonomous or member.evicting or instance.id in member.withheld:
         return False
     if instance.move is None:
-        return True
+        return not (instance.released and member.paused)
     # A clean reboot leaves this move behind. So does a drain, which also pauses the node.
     return instance.move.cause is MoveCause.NODE_STOPPING and instance.move.to is None and not member.paused

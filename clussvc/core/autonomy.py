@@ -71,8 +71,14 @@ class Autonomy:
         wanted = [groups.local(resource.id) for resource in resources if resource.persistent_state]
         online = [local for local in wanted if local is not None and local.state is ResourceState.ONLINE]
         if wanted and len(online) == len(wanted):
-            throughout = all(local.online_since_ms <= detached_ms for local in online)
-            self._notices.append(ReportAutonomousRun(group=group, node=self._context.node, throughout=throughout))
+            since_ms = max(local.online_since_ms for local in online)
+            report = ReportAutonomousRun(
+                group=group,
+                node=self._context.node,
+                throughout=since_ms <= detached_ms,
+                online_ms=self._context.now_ms - since_ms,
+            )
+            self._notices.append(report)
         for resource in resources:
             for key, text in self._warnings[resource.id].items():
                 self._notices.add(WarningChanged(resource=resource.id, key=key, text=text), config)
@@ -96,5 +102,6 @@ class Autonomy:
         for key, warnings in self._warnings.items():
             local = groups.local(key)
             state, detail = local.reported_state if local is not None else (ResourceState.OFFLINE, "")
-            views[key] = HeldResourceView(state=state, detail=detail, warnings=dict(warnings))
+            online_ms = 0 if local is None else self._context.now_ms - local.online_since_ms
+            views[key] = HeldResourceView(state=state, detail=detail, warnings=dict(warnings), online_ms=online_ms)
         return views

@@ -45,6 +45,7 @@ NODES: Final = {
 }
 
 GROUPS: Final = {
+    "failed-without-quorum": "A resource has failed on a node that runs it without quorum.",
     "resource-failed": "A resource has failed on a node, and has not recovered.",
     "resource-recovered": "A resource has failed recently, and is online again.",
     "failed-in-maintenance": "A resource has failed, and maintenance mode prevents its restart.",
@@ -95,6 +96,7 @@ LOAD_BALANCING: Final = {
         "node instead."
     ),
     "nlb-host-disconnected nlb-link-broken": "A host is cut off, or some of its heartbeats need a relay.",
+    "nlb-host-unmanaged": "A host still serves, but its node is down, so it misses changes.",
     "nlb-probe-failed": "A port rule's probe fails on a host.",
     "nlb-server-offline": "The resource that a port rule follows is not online on a host.",
     "nlb-not-converged": "A host does not converge with the others.",

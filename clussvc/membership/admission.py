@@ -188,7 +188,7 @@ class Admission:
 
     def released(self, reason: str, until_ms: int) -> None:
         """End the incarnation. All resources must be suspended or terminated by ``until_ms``."""
-        self._transition(Trigger.OVER, f"it released its resources because {reason}")
+        self._transition(Trigger.OVER, f"it released what needs quorum because {reason}")
         self.until_ms = until_ms
 
     def overdue(self, now_ms: int) -> str:

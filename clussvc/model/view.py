@@ -93,6 +93,8 @@ class HeldResourceView:
     detail: str = ""
     warnings: Mapping[str, str] = field(default_factory=dict)
     """The changes to its recorded warnings. An empty text clears one."""
+    online_ms: int = field(default=0, compare=False)
+    """For how long it has been online, if it is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

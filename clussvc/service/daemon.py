@@ -474,7 +474,7 @@ class ClusterService(Runtime):
 
     def _open_keys(self) -> None:
         ring = self._keys.read()
-        self._balancers = NlbHostManager(self._backend, self._node_config.run, ring.first_secret)
+        self._balancers = NlbHostManager(self._backend, self._node_config.run, ring.first_secret, self._permits)
         self._keys_in_use: KeyRing | None = None
         self._use_keys(ring)
 

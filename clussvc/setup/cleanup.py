@@ -294,8 +294,8 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
         yield f"{', '.join(others)} had already evicted {file.node}."
     else:
         yield (
-            f"{', '.join(others)} may still count {file.node} as a node of the cluster {file.cluster}. If so, evict "
-            f"it from one of them: cluster node evict {file.node}."
+            f"{', '.join(others)} may still count {file.node} as a node of the cluster {file.cluster}. If so, and no "
+            f"other machine has replaced it, evict it from one of them: cluster node evict {file.node}."
         )
         if config is not None:
             yield from _majority_warning(config, NodeId(file.node_id))

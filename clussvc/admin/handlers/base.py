@@ -56,6 +56,7 @@ from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import check_arguments, check_request, is_long_poll
+from clussvc.autonomy.notes import autonomy_notes
 from clussvc.codec import from_plain, to_plain
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.switchovers import switchover_notes
@@ -450,7 +451,7 @@ class Handler:
     def request_id(self, given: object) -> RequestId:
         """Validate a client's request id."""
         if not isinstance(given, str) or not 8 <= len(given) <= REQUEST_ID_LENGTH_MAX or not given.isascii():
-            raise BadArgument("A request id must have 8 to 64 ASCII characters.")
+            raise BadArgument("A request id must have 8 to 64 ASCII characters. A change takes it as first argument.")
         return RequestId(given)
 
     def bound_request_id(self, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId:
@@ -505,7 +506,11 @@ class Handler:
         if refusal is not None:
             return refusal
         self.end_turn()
-        return self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)
+        before = self.config
+        refusal = self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)
+        if not self.in_batch:
+            self.notes += autonomy_notes(before, self.config)
+        return refusal
 
     def change_method(self, access: ClusterAccess, object_: str, method: str) -> Any:
         """Return a change method of any object, bound to that access and this caller; None if there is no

@@ -26,6 +26,7 @@ from clussvc.admin.views import dto, instances
 from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.requests import encoded
 from clussvc.api.support.arguments import Assigned
+from clussvc.autonomy.observation import online_instances
 from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.diagnostics.explain.placement import explain_group
@@ -112,6 +113,9 @@ class GroupHandler(Handler):
         if not is_current(view):
             here = self.config.node_name(view.node)
             stale = f"{here} is not a member with quorum, so it does not run {group.name} and cannot tell who does."
+            for instance in online_instances(self.config, view):
+                if group.id in (instance.id, instance.instance_of):
+                    stale = f"{here} runs {instance.name} without quorum, and cannot tell what other nodes run."
             return encoded(replace(found, owner=suspended or stale, because="", next="", candidates=(), outage=None))
         return encoded(replace(found, owner=suspended, because="") if suspended else found)
 

@@ -6,13 +6,14 @@ offline, and time that the history does not cover, count neither for nor against
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
 from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks
 from clussvc.model.config import Config, Group
+from clussvc.model.ids import GroupId
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.alternatives import is_idle
@@ -77,21 +78,28 @@ def availability(
     period: Span,
     *,
     isolated_ms: int | None = None,
+    serving_since: Mapping[GroupId, int] | None = None,
 ) -> list[GroupAvailability]:
     """Return the figures of these groups. ``entries`` are all events named in EVENTS during the time ``known``.
 
     A parallel group counts as online while any of its instances is, unless it is a farm in which no host accepts
-    clients. From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down.
+    clients. From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down,
+    except for the instances that it runs without quorum, from their time in ``serving_since``.
     """
     segments, found = list(_segments(entries, known)), []
     assumed = [] if isolated_ms is None else _merged([(isolated_ms, known[1])])
     for group in groups:
-        parts = [_times(config, each, segments) for each in config.instances_of(group.id) or [group]]
+        instances = config.instances_of(group.id) or [group]
+        parts = [_times(config, each, segments) for each in instances]
         unserved = [(segment.index.farm_outages(config, group), segment.ended_ms) for segment in segments]
-        for each in parts:
-            each.unplanned += assumed
+        for instance, times in zip(instances, parts, strict=True):
+            times.unplanned += assumed
             for outages, end_ms in unserved:
-                _add(each, outages, end_ms)
+                _add(times, outages, end_ms)
+            if serving_since and instance.id in serving_since:
+                served = _within(assumed, [(serving_since[instance.id], known[1])])
+                times.planned = _without(_merged(times.planned), served)
+                times.unplanned = _without(_merged(times.unplanned), served)
         found.append(_figures(group, parts, period, assumed))
     return found
 

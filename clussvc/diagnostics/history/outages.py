@@ -72,6 +72,8 @@ class Outage:
     """The node, start and end of each period in which the group may have come online without quorum to record it."""
     doubtful_ms: int | None = None
     """When the group stopped running, or 0 while it has not, if clients may have reached it until then."""
+    restarted_ms: int | None = None
+    """When the group last came online without quorum."""
 
     @property
     def cause(self) -> Record:
@@ -102,6 +104,8 @@ class Outage:
     @property
     def ended_ms(self) -> int | None:
         """The end time; None while the outage lasts."""
+        if self.restarted_ms is not None and not self.missing:
+            return max(self.restarted_ms, self.began_ms)
         last = self.steps[-1]
         late_ms = delay_of(last.record.because) if last.record.name == RECONNECTED else 0
         online = (each.at_ms for each in reversed(self.steps) if late_ms and each.record.name == "resource.online")
@@ -176,7 +180,7 @@ class GroupHistory:
 
     def _apply(self, entry: HistoryEntry, record: Record) -> None:
         if record.name in _AUTONOMOUS_RUNS:
-            self._correct_outage(record)
+            self._correct_outage(record, entry.at_ms)
             return
         missing: set[str] = set()
         if record.name in _REMOVALS and self.online and self.open is None:
@@ -221,13 +225,14 @@ class GroupHistory:
         if outage is not None and not missing:
             self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
 
-    def _correct_outage(self, record: Record) -> None:
-        """Withdraw the outage that the loss of the node seemed to cause, or mark its duration as unknown."""
+    def _correct_outage(self, record: Record, at_ms: int) -> None:
+        """Withdraw the outage that the loss of the node seemed to cause, or end it at the last unrecorded start."""
         outage = self.outages[-1] if self.outages else None
         if outage is None:
             return
         if record.name == "group.started_alone":
             outage.doubtful_ms = 0
+            outage.restarted_ms = at_ms - delay_of(record.because)
         elif outage.cause.name in LOSSES and outage.cause.object == record.node:
             self.online |= set(self.outages.pop().missing_resources)
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules import (
+    autonomy_problems,
     client_networks,
     constraint_problems,
     disk_problems,
@@ -41,6 +42,7 @@ RULES: Final[tuple[Rule, ...]] = (
     type_problems.unusable_types,
     group_problems.availability_problems,
     group_problems.suspension_problems,
+    autonomy_problems.unrecorded_failures,
     client_networks.client_network_problems,
     node_problems.network_problems,
     type_problems.reported_problems,
@@ -70,6 +72,7 @@ _WITHOUT_QUORUM: Final = {
     replication.replication_problems,
     group_problems.second_copy_problems,
     group_problems.suspension_problems,
+    autonomy_problems.unrecorded_failures,
     group_problems.readiness_problems,
     operation_problems.operation_problems,
 }

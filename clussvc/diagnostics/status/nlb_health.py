@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.autonomy.observation import with_answering_hosts
+from clussvc.diagnostics.rules.autonomy_problems import held_failures
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.global_update.instances import resource_instances
@@ -29,6 +31,7 @@ RUNNING: Final = (HostCondition.STARTED, HostCondition.DRAINING)
 
 def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> FarmRow:
     """Return one farm. ``statuses`` has the answers by case-folded node name."""
+    farm = _with_cut_off_hosts(config, farm, statuses)
     hosts = [_host_row(farm, host, statuses.get(host.node.casefold(), {})) for host in farm.hosts]
     silent = [silent_host(config, farm.resource, host["node"]) for host in hosts if host["state"] == "unknown"]
     problems = [*farm.problems, *silent]
@@ -54,17 +57,39 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
             }
             for rule in farm.rules
         ],
-        "problems": [
-            {
-                "code": each.code,
-                "health": "failed" if each.code == "nlb-serves-nobody" else "degraded",
-                "node": each.node,
-                "cause": f"{each.cause.rstrip('.')}.",
-                "next_step": each.next_step,
-            }
-            for each in problems
-        ],
+        "problems": [_problem_row(problem) for problem in problems],
     }
+
+
+def _problem_row(problem: Problem) -> FarmProblemRow:
+    return {
+        "code": problem.code,
+        "health": "failed" if problem.code == "nlb-serves-nobody" else "degraded",
+        "node": problem.node,
+        "cause": f"{problem.cause.rstrip('.')}.",
+        "next_step": problem.next_step,
+    }
+
+
+def _with_cut_off_hosts(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm:
+    """Count the host of a down node as serving if the others still leave it buckets."""
+    if not config.groups[farm.resource.group].autonomous:
+        return farm
+    rules = [rule for status in statuses.values() for rule in status.get("rules", ())]
+    hosts = []
+    for host in farm.hosts:
+        serves = frozenset(rule["title"] for rule in rules if rule["buckets"].get(str(host.parameters.host)))
+        if host.condition is not HostCondition.DOWN or not serves:
+            hosts.append(host)
+            continue
+        name = farm.resource.name
+        problem = about_resource(config, farm.resource, "nlb", host.node).warning(
+            "nlb-host-unmanaged",
+            f"The host {host.node} of {name} still serves, but its node is cut off and misses changes",
+            f"Repair its network, or stop the host: cluster nlb stop {shlex.join((name, host.node))}",
+        )
+        hosts.append(replace(host, serves=serves, serving=True, problems=(problem,)))
+    return replace(farm, hosts=tuple(hosts))
 
 
 def config_without_quorum(config: Config, view: LiveView, farm: Resource, statuses: Mapping[str, Status]) -> Config:
@@ -85,8 +110,11 @@ def farm_row_without_quorum(
     config = config_without_quorum(config, view, resource, statuses)
     farm = farm_of(config, resource)
     assert farm is not None
+    group = config.groups[resource.group].name
+    failures = [_problem_row(failure) for failure in held_failures(config, view) if failure.group == group]
     if not farm.serving():
-        return unknown_farm_row(config, farm, here)  # The hosts that this node does not reach may be serving.
+        row = unknown_farm_row(config, farm, here)  # The hosts that this node does not reach may be serving.
+        return {**row, "problems": [*failures, *row["problems"]]}
     row = farm_row(config, farm, {node.casefold(): status for node, status in statuses.items()})
     problem: FarmProblemRow = {
         "code": "nlb-without-quorum",
@@ -95,7 +123,7 @@ def farm_row_without_quorum(
         "cause": f"{here} has no quorum, so it can change nothing, and counts only the hosts that it reaches.",
         "next_step": "See what is missing: cluster status",
     }
-    return {**row, "health": FarmHealth.DEGRADED.value, "problems": [problem, *row["problems"]]}
+    return {**row, "health": FarmHealth.DEGRADED.value, "problems": [problem, *failures, *row["problems"]]}
 
 
 def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:

@@ -9,6 +9,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import encoded
+from clussvc.autonomy.observation import online_instances
 from clussvc.compat.replica_status import shows_progress
 from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.assessment import Assessment
@@ -65,6 +66,8 @@ def cluster_report(
     shown.sort(key=lambda each: (-health[each.id].rank, not found.is_wanted(each), each.name.casefold()))
     counts = Counter(health.values())
     owned = Counter(each.owned for each in config.groups.values() if next(config.resources_of(each.id), None))
+    if not found.is_current:
+        owned = Counter({view.node: len(online_instances(config, view))})
     usage = Usage.running(config)
     return {
         "cluster": config.name,
@@ -122,7 +125,7 @@ def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> NodeH
         "avoided": bool(avoided_series(node.interruptions)),
         "addresses": list(node.addresses),
         "site": displayed_site(found.config, node),
-        "groups": groups if found.is_current else 0,
+        "groups": groups,
         "capacity": capacity_rows(usage, node.id) if found.is_current else [],
     }
 

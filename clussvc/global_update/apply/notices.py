@@ -18,6 +18,7 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.config import Config, ReloadFailure, Resource
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
+from clussvc.model.outages.network import with_delay
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL, code_in
@@ -123,5 +124,6 @@ def report_autonomous_run(config: Config, update: ReportAutonomousRun) -> Result
     name = "group.kept_running" if update.throughout else "group.started_alone"
     verb = "kept running" if update.throughout else "was started"
     message = f"Group {group.name} {verb} on {node} while that node was not a member."
-    records = event_records(name, message, kind="group", subject=group.name, because="it needs no quorum", node=node)
+    because = with_delay("it needs no quorum", 0 if update.throughout else update.online_ms)
+    records = event_records(name, message, kind="group", subject=group.name, because=because, node=node)
     return Accepted(config=config, records=records)

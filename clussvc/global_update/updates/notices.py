@@ -70,3 +70,4 @@ class ReportAutonomousRun:
     group: GroupId
     node: NodeId
     throughout: bool
+    online_ms: int = 0

@@ -23,6 +23,7 @@ from clussvc.nlb.protocol.heartbeat import (
     encode_maps,
     encode_name,
     encode_relay_request,
+    encode_roster,
     frame,
 )
 from clussvc.nlb.protocol.messages import (
@@ -33,6 +34,7 @@ from clussvc.nlb.protocol.messages import (
     NlbEvent,
     RelayRequested,
 )
+from clussvc.nlb.roster import Roster
 
 NAME_INTERVAL_MS: Final = 10_000
 """Interval between extended heartbeats with the host's name, as in Microsoft NLB."""
@@ -54,6 +56,7 @@ class HeartbeatChannel:
         """
         self._name_seq = 0
         self.name_due_ms = 0
+        self._newest_roster = Roster()
         self.socket = HeartbeatSocket(link.name)
 
     def use_keys(self, key: bytes, other_key: bytes) -> None:
@@ -73,6 +76,13 @@ class HeartbeatChannel:
     def send_relay_request(self, request: RelayRequest) -> None:
         """Send a relay request."""
         self._send(encode_relay_request(request, self._key))
+
+    def exchange_roster(self, own: Roster, host: HostParameters) -> Roster:
+        """Send this node's roster, and return the newest one that has arrived since the last call."""
+        self._send(encode_roster(own, host.host, self._octets, self._key))
+        heard = self._newest_roster
+        self._newest_roster = Roster()
+        return heard
 
     def send_maps(self, part: MapPart) -> None:
         """Send the full bucket bitmaps, of which the heartbeat carries only digests."""
@@ -102,6 +112,8 @@ class HeartbeatChannel:
                 message = decode_any(payload, self._other_key, self._octets)
             if isinstance(message, FrameRefusal):
                 yield HeartbeatRefused(reason=message)
+            elif isinstance(message, Roster):
+                self._newest_roster = max(self._newest_roster, message, key=lambda roster: roster.position)
             elif isinstance(message, RelayRequest):
                 yield RelayRequested(request=message)
             elif isinstance(message, MembershipHeartbeat) and message.relayed:

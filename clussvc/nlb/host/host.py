@@ -69,6 +69,7 @@ from clussvc.nlb.protocol.messages import (
     TeamChanged,
     UseTable,
 )
+from clussvc.nlb.roster import Roster
 
 COUNT_INTERVAL_MS: Final = 1_000
 """How often connections are counted, so that the other hosts learn which buckets are idle here."""
@@ -317,6 +318,10 @@ class NlbHost:
         answer = self.outbox.read_verdict(message)
         if answer is not None:
             self._handle(answer)
+
+    def exchange_roster(self, own: Roster) -> Roster:
+        """Broadcast this node's roster, and return the newest one of the other hosts."""
+        return self._channel.exchange_roster(own, self._config.host)
 
     def team(self) -> dict[str, Any]:
         """Return the reply to another team member's poll."""

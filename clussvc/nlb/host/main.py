@@ -24,6 +24,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
@@ -34,6 +35,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.nlb.host.control_socket import LINE_BYTES_MAX, listen, socket_name
 from clussvc.nlb.host.host import NlbHost
 from clussvc.nlb.protocol.messages import ClaimVerdict
+from clussvc.nlb.roster import Roster
 
 CONNECTIONS_MAX: Final = 80
 """Concurrent socket connections: a few from the service and the monitor, and a claim and a verdict per other host."""
@@ -210,6 +212,8 @@ class HostProcess:
                 after = request.get("after")
                 notes = [one for one in self._events if isinstance(after, int) and one["number"] > after]
                 return {"notes": notes, "wants_facts": self._host is not None and self._host.resumption.wants_facts}
+            case "roster":
+                return {"roster": asdict(self._require_host().exchange_roster(Roster(**request["roster"])))}
             case "drain":
                 return self._require_host().drain(planned=bool(request.get("planned")))
             case "suspend":

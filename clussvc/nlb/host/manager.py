@@ -17,7 +17,7 @@ import threading
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 import structlog
 
@@ -46,6 +46,8 @@ from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.host_warnings import SETTINGS
 from clussvc.nlb.mac import address_octets
 from clussvc.nlb.protocol.messages import ClaimVerdict
+from clussvc.nlb.roster import Roster
+from clussvc.operations.typed_state import from_json, to_json
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.known_types import find_type
 
@@ -142,6 +144,16 @@ def local_nlb_resources(config: Config, node: NodeId) -> list[Resource]:
     ]
 
 
+class Rosters(Protocol):
+    """The keeper of this node's permit, as far as the hosts need it."""
+
+    def roster(self, host: ResourceId) -> Roster | None:
+        """Return the roster of a host's farm, or None if the farm needs quorum."""
+
+    def obey(self, host: ResourceId, roster: Roster) -> None:
+        """Stop the host if the roster is news and leaves out this node."""
+
+
 @dataclass(slots=True)
 class _HostConnection:
     """The connection to a host process, and the facts last sent to it."""
@@ -157,12 +169,13 @@ class _HostConnection:
 class NlbHostManager:
     """Manages the connections to this node's host processes. ``ask`` may be called from any thread."""
 
-    def __init__(self, access: ClusterAccess, directory: Path, secret: bytes) -> None:
+    def __init__(self, access: ClusterAccess, directory: Path, secret: bytes, rosters: Rosters) -> None:
         """Create the manager. ``directory`` holds the hosts' sockets, and ``secret`` is the cluster's secret from
         before any key rotation.
         """
         self._access = access
         self._directory = directory
+        self._rosters = rosters
         self._first_secret, self._secrets = secret, (secret, b"")
         self._lock = threading.Lock()
         self._stopping = threading.Event()
@@ -250,6 +263,9 @@ class NlbHostManager:
                 # There is nothing to push before the first configuration.
                 self._stopping.wait(IDLE_MS / 1000)
                 continue
+            with self._lock:
+                # This comes first, because a change that stops all hosts also ends their broadcasts.
+                due |= not self._exchange_rosters()
             if config is not last_config or live != last_live or due:
                 last_config = config
                 last_live = live
@@ -266,6 +282,23 @@ class NlbHostManager:
                 self._access.wait_for_index(view.index + 1, ALONE_MS if is_alone else IDLE_MS)
             elif not self._stopping.is_set():
                 self._needed.wait()
+
+    def _exchange_rosters(self) -> bool:
+        """Let each autonomous host broadcast its roster, and obey what it has heard. Return whether all answered."""
+        all_answered = True
+        for resource, host in list(self._hosts.items()):
+            own = self._rosters.roster(resource)
+            if own is None:
+                continue
+            try:
+                answer = host.connection.request({"ask": "roster", "roster": to_json(own)})
+            except ClusterError:
+                self._hosts.pop(resource).connection.close()
+                all_answered = False
+                continue
+            if "roster" in answer:
+                self._rosters.obey(resource, from_json(Roster, answer["roster"]))
+        return all_answered
 
     def _collect_events(self) -> bool:
         """Copy the new events of this node's hosts to the service log. Return whether a host needs the facts again."""

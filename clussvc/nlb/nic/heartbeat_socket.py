@@ -24,6 +24,7 @@ from clussvc.nlb.protocol.heartbeat import (
     MTU_MIN,
     PAYLOAD_BYTES_MAX,
     RELAY_REQUEST,
+    ROSTER,
 )
 
 HEADER_BYTES: Final = 14
@@ -45,20 +46,21 @@ _LOAD_HALF, _LOAD_WORD, _LOAD_LENGTH, _EQUAL, _GREATER, _RETURN = 0x28, 0x20, 0x
 
 def _program() -> bytes:
     """Return the socket filter in classic BPF. Jump offsets count the instructions to skip."""
-    signatures = MEMBERSHIP, EXTENDED, COMPACT, RELAY_REQUEST
+    signatures = MEMBERSHIP, EXTENDED, COMPACT, RELAY_REQUEST, ROSTER
     wire = [int.from_bytes(signature.to_bytes(4, "little"), "big") for signature in signatures]
     lines = (
         (_LOAD_HALF, 0, 0, 12),
-        (_EQUAL, 0, 10, ETHERTYPE),
+        (_EQUAL, 0, 11, ETHERTYPE),
         (_LOAD_WORD, 0, 0, _PACKET_TYPE),
-        (_EQUAL, 8, 0, _OUTGOING),
+        (_EQUAL, 9, 0, _OUTGOING),
         (_LOAD_LENGTH, 0, 0, 0),
-        (_GREATER, 6, 0, FRAME_BYTES_MAX),
+        (_GREATER, 7, 0, FRAME_BYTES_MAX),
         (_LOAD_WORD, 0, 0, HEADER_BYTES),
-        (_EQUAL, 3, 0, wire[0]),
-        (_EQUAL, 2, 0, wire[1]),
-        (_EQUAL, 1, 0, wire[2]),
-        (_EQUAL, 0, 1, wire[3]),
+        (_EQUAL, 4, 0, wire[0]),
+        (_EQUAL, 3, 0, wire[1]),
+        (_EQUAL, 2, 0, wire[2]),
+        (_EQUAL, 1, 0, wire[3]),
+        (_EQUAL, 0, 1, wire[4]),
         (_RETURN, 0, 0, FRAME_BYTES_MAX),
         (_RETURN, 0, 0, 0),
     )

@@ -35,6 +35,8 @@ idle map and weight of each slot in use. It omits the new and ready maps, which 
 **Relaying.** A relayed heartbeat is a compact one with a feature bit. A relay request has its own signature, which
 release 0.3.0 and older drop in the kernel.
 
+**Rosters** have their own signature too, which release 0.4.0 and older drop. See :mod:`clussvc.nlb.roster`.
+
 **Sequence numbers** have 48 bits. The upper 16 are the upper half of the feature bits, which release 0.4.0 and older
 ignore. Extended heartbeats have only the lower 32, which merely tell recent ones apart.
 
@@ -58,12 +60,14 @@ from typing import Any, Final
 
 from clussvc.model.ids import HostId
 from clussvc.nlb.config.port_rule import HOSTS_MAX, RULES_MAX
+from clussvc.nlb.roster import Roster
 
 ETHERTYPE: Final = 0x886F
 MEMBERSHIP: Final = 0xC0DE01BF
 EXTENDED: Final = 0xC0DE01C0
 COMPACT: Final = 0xC0DE01C5
 RELAY_REQUEST: Final = 0xC0DE01C6
+ROSTER: Final = 0xC0DE01C7
 VERSION: Final = 0x0204
 SLOTS: Final = RULES_MAX + 1
 """One slot per port rule, and one for the default rule."""
@@ -99,6 +103,8 @@ _COMPACT: Final = struct.Struct("<III4s4sHHHHIIII" + "IIQIIQIII")
 _COMPACT_SLOT: Final = struct.Struct("<IQQB")
 _RELAY_REQUEST: Final = struct.Struct("<III4s4s" + "QQII16s")
 """The common header, then boot, sequence number, missing hosts, relays and the authentication code."""
+_ROSTER: Final = struct.Struct("<III4s4s" + "QQ")
+"""The common header, then generation and log index. Node ids of 4 bytes and the authentication code follow."""
 _HEAD_FIELDS: Final = 13
 """Number of fields that precede the slots in the published format."""
 _EXTENDED: Final = struct.Struct("<BBHI" + "QIHH")
@@ -289,11 +295,13 @@ def decode_compact(payload: bytes, key: bytes, cluster: bytes) -> MembershipHear
 
 def decode_any(
     payload: bytes, key: bytes, cluster: bytes
-) -> MembershipHeartbeat | HostName | MapPart | RelayRequest | FrameRefusal:
+) -> MembershipHeartbeat | HostName | MapPart | RelayRequest | Roster | FrameRefusal:
     """Decode a payload according to its signature. Never raises."""
     signature = int.from_bytes(payload[:4], "little")
     if signature == RELAY_REQUEST:
         return _decode_relay_request(payload, key, cluster)
+    if signature == ROSTER:
+        return _decode_roster(payload, key, cluster)
     if signature == EXTENDED:
         return decode_extended(payload, key, cluster)
     return (decode_compact if signature == COMPACT else decode)(payload, key, cluster)
@@ -410,6 +418,27 @@ def _decode_relay_request(payload: bytes, key: bytes, cluster: bytes) -> RelayRe
     return RelayRequest(
         host=HostId(host), cluster=cluster, boot=boot, seq=seq, missing=_members(missing), relays=_members(relays)
     )
+
+
+def encode_roster(roster: Roster, host: HostId, cluster: bytes, key: bytes) -> bytes:
+    """Return the payload, which is long enough not to be padded by Ethernet."""
+    head = _ROSTER.pack(ROSTER, VERSION, host, cluster, NO_ADDRESS.packed, roster.generation, roster.index)
+    nodes = struct.pack(f"<{len(roster.nodes)}I", *roster.nodes)
+    return _signed(head + nodes + bytes(_CODE_BYTES), key)
+
+
+def _decode_roster(payload: bytes, key: bytes, cluster: bytes) -> Roster | FrameRefusal:
+    count, rest = divmod(len(payload) - _ROSTER.size - _CODE_BYTES, 4)
+    if rest or count < 0:
+        return FrameRefusal.LENGTH
+    _, version, _, address, _, generation, index = _ROSTER.unpack_from(payload)
+    if address != cluster:
+        return FrameRefusal.FOREIGN
+    if not _is_signed(payload, key):
+        return FrameRefusal.FORGED
+    if version >> 8 != VERSION >> 8:
+        return FrameRefusal.VALUES
+    return Roster(generation=generation, index=index, nodes=struct.unpack_from(f"<{count}I", payload, _ROSTER.size))
 
 
 # --- maps that do not fit into a word -------------------------------------------------------------------------------

@@ -23,7 +23,8 @@ from clussvc.comms.wire import FrameKind
 from clussvc.linux.files import replace_file
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.nlb.roster import Roster
 from clussvc.operations.typed_state import from_json, to_json
 
 PERMIT_TOPIC: Final = "permit"
@@ -53,6 +54,10 @@ class PermitKeeper:
         self._notify = notify
         self._applied: tuple[int, Config] | None = None
         self._stored = None if is_reverted else _read(path)
+        self._written = self._stored
+        self._lock = threading.Lock()
+        """Guards the permit and its file, and keeps the notifications in order."""
+        self._rosters: dict[ResourceId, Roster] = {}
         self._changed = threading.Event()
         self._stopping = False
 
@@ -85,6 +90,29 @@ class PermitKeeper:
             return b""
         return json.dumps(self.answer({"node": node})).encode()
 
+    def roster(self, host: ResourceId) -> Roster | None:
+        """Return the roster of a host's farm, or None if the farm needs quorum."""
+        if self._applied is None:
+            return None
+        index, config = self._applied
+        resource = config.resources.get(host)
+        if resource is None or resource.instance_of is None or not config.groups[resource.group].autonomous:
+            return None
+        position = config.quorum.generation, index
+        self._rosters = {key: known for key, known in self._rosters.items() if known.position == position}
+        if host not in self._rosters:
+            self._rosters[host] = permits.roster_for(config, index, resource.instance_of)
+        return self._rosters[host]
+
+    def obey(self, host: ResourceId, roster: Roster) -> None:
+        """Stop the host if the roster is news and leaves out this node. A member learns that from the log."""
+        with self._lock:
+            if self._stored is None or self._is_member():
+                return
+            permit = self._stored.obeying(roster, host, self._node)
+            if permit != self._stored:
+                self._adopt(PeersConsulted(permit=permit, may_start=False))
+
     def _run(self) -> None:
         query_at_s = time.monotonic() + permits.FIRST_QUERY_MS / 1000
         timeout_s: float | None = 0
@@ -97,7 +125,7 @@ class PermitKeeper:
             if self._applied is None:
                 continue
             index, config = self._applied
-            self._keep(permits.permit_for(config, index, self._node), is_current=self._is_member())
+            self._follow(permits.permit_for(config, index, self._node))
             if not permits.own_instances(config, self._node):
                 continue
             if time.monotonic() >= query_at_s:
@@ -105,17 +133,40 @@ class PermitKeeper:
                 query_at_s = time.monotonic() + permits.QUERY_INTERVAL_MS / 1000
             timeout_s = query_at_s - time.monotonic()
 
-    def _keep(self, permit: Permit, *, is_current: bool) -> None:
-        stored = self._stored
-        if not is_current and (stored is None or permit.position <= stored.position):
-            return
-        if stored is None or permit.resources != stored.resources:
-            try:
-                replace_file(self._path, json.dumps(to_json(permit)).encode(), mode=0o600, durable=True)
-            except OSError as error:
-                log.warning("permit.not-stored", because=f"{self._path} cannot be written: {error.strerror}")
-                return
+    def _follow(self, own: Permit) -> None:
+        with self._lock:
+            if self._is_member():
+                self._keep(own)
+            elif self._stored is not None:
+                self._keep(self._stored.updated(own))
+
+    def _keep(self, permit: Permit) -> None:
+        """Obey the permit from now on. If it cannot be written, the next call tries again."""
         self._stored = permit
+        written = self._written
+        if written is not None and (permit.resources, permit.exclusions) == (written.resources, written.exclusions):
+            return
+        try:
+            replace_file(self._path, json.dumps(to_json(permit)).encode(), mode=0o600, durable=True)
+        except OSError as error:
+            log.warning("permit.not-stored", because=f"{self._path} cannot be written: {error.strerror}")
+            return
+        self._written = permit
+
+    def _adopt(self, consulted: PeersConsulted) -> None:
+        assert self._stored is not None
+        assert self._applied is not None
+        before = self._stored
+        withdrawn = [
+            resource.name
+            for key, resource in self._applied[1].resources.items()
+            if key in before.resources and not before.bars(key, before.position)
+            if consulted.permit.bars(key, before.position)
+        ]
+        if withdrawn:
+            log.warning("permit.withdrawn", resources=withdrawn, because="a peer has a newer configuration")
+        self._keep(consulted.permit)
+        self._notify(consulted)
 
     def _consult(self, config: Config) -> None:
         if self._stored is None or self._is_member():
@@ -134,12 +185,8 @@ class PermitKeeper:
             if self._stopping or self._is_member():
                 return
             time.sleep(0.05)
-        consulted = permits.conclude(self._stored, list(answers.values()))
-        if withdrawn := sorted(set(self._stored.resources) - set(consulted.permit.resources)):
-            names = [resource.name for resource in config.resources.values() if resource.id in withdrawn]
-            log.warning("permit.withdrawn", resources=names, because="a peer has a newer configuration")
-        self._keep(consulted.permit, is_current=False)
-        self._notify(consulted)
+        with self._lock:
+            self._adopt(permits.conclude(self._stored, list(answers.values())))
 
     def _ask(self, peer: Node, address: str, answers: dict[tuple[NodeId, str], PeerAnswer]) -> None:
         """Query one address. A peer that is running counts as objecting until it has answered."""

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import json
+import shlex
+
 import pytest
 
+from clussvc.autonomy.permits import PeersConsulted, Permit, permit_for
 from clussvc.nlb import host_warnings
 from tests.cli.fake_nlb_host import BALANCING
 from tests.cli.next_steps.user import APP, covers
@@ -70,6 +74,7 @@ def test_a_starting_host(user):
 
 @covers("nlb-host-down")
 def test_a_crashed_host(user):
+    user.access.balancer = {"status": {**user.access.balancer["status"], "rules": []}}
     user.world.crash("n2")
     user.wait()
     user.inspect("nlb-host-down", "no heartbeat")
@@ -153,3 +158,50 @@ def test_a_farm_that_serves_without_quorum(user):
     user.world.crash("n2", "n3")
     user.wait()
     user.inspect("nlb-without-quorum", "has no quorum and runs only", exits=None)
+
+
+@covers("failed-without-quorum")
+def test_the_last_host_fails(user):
+    user.world.crash("n2", "n3")
+    user.wait()
+    user.break_on("n1", name=f"{APP}#1")
+    user.world.node("n1").monitors["autonomous"].fail(user.world.resource(f"{APP}#1"))
+    user.wait(600_000)
+    assert user.steps("failed-without-quorum")
+    user.view = "cluster status"
+    user.world.behaviour.fails.clear()
+
+    user.paste(user.suggestion("failed-without-quorum", "systemctl"), on="n1")
+    user.wait()
+    user.world.post(user.world.node("n1"), PeersConsulted(permit=Permit(), may_start=True))
+    user.wait()
+
+    assert user.online_on(f"{APP}#1") == "n1"
+    assert not user.steps("failed-without-quorum")
+
+
+@covers("nlb-host-unmanaged")
+def test_a_host_that_serves_while_its_node_is_cut_off(user):
+    user.world.partition({"n2"}, {"n1", "n3"})
+    user.wait()
+    assert "serves on 2 of 2" in user.run(user.view, exits=None)
+
+    output = user.paste(user.suggestion("nlb-host-unmanaged", "cluster "))
+
+    assert "may go on running" in " ".join(output.split())
+    assert not permit_for(user.world.config, 0, user.world.node("n2").id).resources
+
+
+def test_the_last_host_reports_that_it_serves(user):
+    user.world.crash("n2", "n3")
+    user.wait()
+
+    assert "does not run" not in user.run("cluster explain {app}", exits=None)
+    row = json.loads(user.run("cluster availability show {app} --output json"))["groups"][0]
+    assert (row["percent"], row["down_now"]) == (100, False)
+
+
+def test_a_change_that_restarts_all_hosts_says_so(user):
+    assert "restart at once" in " ".join(
+        user.paste(shlex.join(("cluster", "group", "set", APP, "QuorumRequired=1"))).split()
+    )

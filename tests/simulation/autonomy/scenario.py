@@ -82,7 +82,17 @@ class FarmWorld(World):
         before = core.index
         super()._turn(machine, core, event)
         if core.index > max(before, self.permits[machine.id].index):
-            self.permits[machine.id] = permits.permit_for(core.config, core.index, machine.id)
+            own = permits.permit_for(core.config, core.index, machine.id)
+            self.permits[machine.id] = self.permits[machine.id].updated(own)
+
+    def broadcast_roster(self, name):
+        """Deliver one host's roster to the others, as the load-balanced network does."""
+        sender = self.node(name)
+        roster = permits.roster_for(sender.config, sender.core.index, SERVER)
+        for machine in self.nodes.values():
+            for host in [key for key in machine.running if key.startswith(SERVER) and not machine.is_member]:
+                self.permits[machine.id] = self.permits[machine.id].obeying(roster, host, machine.id)
+                self.post(machine, permits.PeersConsulted(permit=self.permits[machine.id], may_start=False))
 
     def _consult_later(self, machine, delay_ms):
         core = machine.core

@@ -129,6 +129,34 @@ def test_a_host_remembers_the_stop_that_it_learned_from_a_peer():
     assert not world.serving()
 
 
+@pytest.mark.parametrize("how", ["stop", "evict", "pause"])
+def test_a_cut_off_host_obeys_the_roster_despite_a_peer_that_knows_less(how):
+    world = FarmWorld(nodes=5, seed=1)
+    world.open_farm()
+    world.partition({"n5"}, ALL | {"n4"})
+    world.run_for(SETTLE_MS)
+    world.partition({"n4"}, {"n5"}, ALL)
+    world.run_for(SETTLE_MS)
+    world.broadcast_roster("n1")
+    world.run_for(2_000)
+    assert "n5" in world.serving()
+    changes = {
+        "stop": updates.OfflineGroup(group=instance_on(world, "n5").id),
+        "evict": updates.EvictNode(node=world.node("n5").id),
+        "pause": updates.PauseNode(node=world.node("n5").id),
+    }
+    assert world.do(changes[how], on="n1") is None
+    world.broadcast_roster("n1")
+    world.knows_of_stop.add("n5")
+
+    world.crash(*ALL, "n5")
+    world.heal()
+    world.start("n5")
+    world.run_for(SETTLE_MS)
+
+    assert world.serving() == {"n4"}
+
+
 def test_running_instances_adopt_the_setting_one_at_a_time():
     world = farm(QuorumRequired=1)
     assert world.do(updates.SetGroupProperties(group=FARM, common={"QuorumRequired": 0})) is None
@@ -172,6 +200,11 @@ MUTATIONS = {
     "no peer is asked": (REMEMBERS, "stays stopped", (permits, "conclude", _asks_nobody)),
     "the permit is not stored": (REMEMBERS, "stays stopped", (permits, "conclude", _forgets)),
     "the permit is ignored": (REMEMBERS, "stays stopped", (HeldInstances, "_detached", lambda _, __, own, ___: own)),
+    "an older permit ends an exclusion": (
+        lambda: test_a_cut_off_host_obeys_the_roster_despite_a_peer_that_knows_less("stop"),
+        "stays stopped",
+        (permits.Permit, "updated", lambda own, other: max(own, other, key=lambda permit: permit.position)),
+    ),
     "a sibling does not wait": (
         test_an_instance_that_a_spare_has_taken_stops_before_another_one_starts,
         "one instance",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
-from clussvc.autonomy.observation import online_instances
+from clussvc.autonomy.observation import describe_running, online_instances, serving_since
 from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.history import absences, availability, incidents, operations, past
@@ -101,7 +101,8 @@ class EvidenceCollector:
         if view.outage_ms is None:
             return []
         name, began_ms = self._access.config().node_name(view.node), self._now_ms - view.outage_ms
-        message = f"Node {name} has run no groups since {format_time(began_ms)}: {view.outage_because}."
+        running = describe_running(self._access.config(), view)
+        message = f"Node {name} has run {running} since {format_time(began_ms)}: {view.outage_because}."
         record = Record(name=OWN_LOSS, message=message, kind="node", object=name, node=name, severity=Severity.WARNING)
         records = [replace(record, because=view.outage_because)]
         event = "group.kept_running" if view.incarnation else "group.started_alone"
@@ -303,12 +304,13 @@ class EvidenceCollector:
             self._access.history(after=0, limit=1) if len(entries) < AVAILABILITY_PAGES_MAX * POLL_EVENTS_MAX else []
         )
         first_ms, isolated_ms = next((each.at_ms for each in oldest or entries), self._now_ms), None
-        for own in self._own_outage():
+        serving = serving_since(config, self._access.view(), self._now_ms)
+        for own in self._own_outage()[:1]:
             if own.at_ms < until_ms and not is_current(self._access.view()):
                 isolated_ms = own.at_ms
                 notes.append(
-                    f"{own.record.message} That time counts as downtime of every group, although other nodes may have "
-                    "quorum and run them."
+                    f"{own.record.message} That time counts as downtime of every {'other ' if serving else ''}group, "
+                    "although other nodes may have quorum and run them."
                 )
         if first_ms > since_ms:
             notes.append(f"This node's event history begins at {format_time(first_ms)}; earlier time is not counted.")
@@ -319,7 +321,9 @@ class EvidenceCollector:
             for each in gaps[-3:]
         ]
         known, period = (first_ms, self._now_ms), (since_ms, until_ms)
-        rows = availability.availability(config, groups, entries, known, period, isolated_ms=isolated_ms)
+        rows = availability.availability(
+            config, groups, entries, known, period, isolated_ms=isolated_ms, serving_since=serving
+        )
         if any(each.at_least for each in rows):
             notes.append("Some outages may have begun before they were noticed, so their downtime is a lower bound.")
         if most_ms := max((each.uncertainty_ms for each in rows), default=0):

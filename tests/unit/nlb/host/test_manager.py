@@ -9,6 +9,7 @@ import threading
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
@@ -107,7 +108,7 @@ def access(tmp_path: Path) -> FakeAccess:
 
 @pytest.fixture
 def balancers(access: FakeAccess, tmp_path: Path) -> Iterator[NlbHostManager]:
-    made = NlbHostManager(access, tmp_path, SECRET)
+    made = NlbHostManager(access, tmp_path, SECRET, SimpleNamespace(roster=lambda _: None))
     made.start()
     yield made
     made.stop()
@@ -181,7 +182,7 @@ def test_facts_are_pushed_at_once_and_after_each_change(
 def test_the_first_nlb_resource_wakes_the_thread(access: FakeAccess, tmp_path: Path) -> None:
     """Until then it sleeps, however many entries are applied."""
     config, host = access.config(), Host(tmp_path, here(access))
-    manager = NlbHostManager(access, tmp_path, SECRET)
+    manager = NlbHostManager(access, tmp_path, SECRET, SimpleNamespace(roster=lambda _: None))
     with (
         mock.patch.object(access, "config", return_value=replace(config, resources={})),
         mock.patch.object(manager._needed, "wait", wraps=manager._needed.wait) as wait,

@@ -37,11 +37,13 @@ from clussvc.nlb.protocol.heartbeat import (
     encode_maps,
     encode_name,
     encode_relay_request,
+    encode_roster,
     frame,
     group_bits,
     map_word,
     slot_words,
 )
+from clussvc.nlb.roster import Roster
 
 KEY = bytes(range(32))
 CLUSTER = IPv4Address("192.0.2.10").packed
@@ -319,9 +321,17 @@ def test_the_maps_of_the_largest_cluster_fit_into_the_smallest_mtu() -> None:
 def test_relay_request_survives_a_round_trip_but_no_damage() -> None:
     missing, relays = frozenset({HostId(1), HostId(32)}), frozenset({HostId(3)})
     request = RelayRequest(host=HostId(2), cluster=CLUSTER, boot=7, seq=9, missing=missing, relays=relays)
-    payload = encode_relay_request(request, KEY)
+    check_round_trip(request, encode_relay_request(request, KEY))
 
-    assert request == decode_any(payload, KEY, CLUSTER)
+
+@pytest.mark.parametrize("nodes", [(), (1, 70_000)])
+def test_roster_survives_a_round_trip_but_no_damage(nodes):
+    roster = Roster(generation=2, index=2**40, nodes=nodes)
+    check_round_trip(roster, encode_roster(roster, HostId(2), CLUSTER, KEY))
+
+
+def check_round_trip(message, payload):
+    assert message == decode_any(payload, KEY, CLUSTER)
     assert len(payload) >= 46, "Ethernet would pad it"
     for at in range(len(payload)):
         for damaged in (payload[:at], payload[:at] + bytes([payload[at] ^ 1]) + payload[at + 1 :]):

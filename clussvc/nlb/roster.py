@@ -1,0 +1,23 @@
+"""The list of nodes that may serve an autonomous farm, which its hosts broadcast beside their heartbeats.
+
+A host that is cut off from the cluster network learns from it that it was stopped, evicted or replaced. It lists node
+ids, because a replacement has the same name and host id as the machine that it replaces.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Roster:
+    """The nodes that may serve, as of one position in the replicated log."""
+
+    generation: int = 0
+    index: int = 0
+    nodes: tuple[int, ...] = ()
+
+    @property
+    def position(self) -> tuple[int, int]:
+        """Orders rosters by age."""
+        return self.generation, self.index
