@@ -77,14 +77,14 @@ def test_a_host_that_was_evicted_while_down_learns_it_without_quorum(farm):
     assert server_of(evicted) is None
 
 
-@pytest.mark.parametrize("command", [f"nlb stop {FARM}:NODE3", "cluster node replace NODE3 --force"])
+@pytest.mark.parametrize("command", [f"nlb stop {FARM} NODE3", "node replace NODE3 --force"])
 def test_a_host_that_hears_only_the_farm_stays_out_when_quorum_is_lost(farm, command):
     first, second, cut_off = farm.lab.nodes
     farm.lab.drop((cut_off, first), (cut_off, second), both=True)
     eventually(lambda: "NODE3 of FARM still serves" in farm.nlb_output("health", on=first), "NODE3 is down")
     wait_served_by(farm, *HOSTS)
 
-    assert first.run(*command.split()).returncode == 0
+    assert first.cluster(*command.split()).returncode == 0
     eventually(lambda: not any(process.runs(HOST_PROCESS) for process in cut_off.processes()), "its host ends")
     second.crash()
     cut_off.crash()
