@@ -29,6 +29,6 @@ def held_failures(config: Config, view: LiveView) -> Iterator[Problem]:
                 code="failed-without-quorum",
                 node=here,
                 summary=f"{resource.name} has failed on {here}",
-                cause=f"{resource.name} has failed on {here}: {held.detail.rstrip('.')}.",
-                next_step=f"Fix the cause. To retry at once, run on {here}: systemctl restart clussvc",
+                cause=held.detail.rstrip("."),
+                next_step=f"Fix the cause. To retry now, run on {here}: systemctl restart clussvc",
             )

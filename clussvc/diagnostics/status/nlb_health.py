@@ -111,7 +111,11 @@ def farm_row_without_quorum(
     farm = farm_of(config, resource)
     assert farm is not None
     group = config.groups[resource.group].name
-    failures = [_problem_row(failure) for failure in held_failures(config, view) if failure.group == group]
+    failures = [
+        _problem_row(replace(failure, cause=f"{failure.summary}: {failure.cause}"))
+        for failure in held_failures(config, view)
+        if failure.group == group
+    ]
     if not farm.serving():
         row = unknown_farm_row(config, farm, here)  # The hosts that this node does not reach may be serving.
         return {**row, "problems": [*failures, *row["problems"]]}
