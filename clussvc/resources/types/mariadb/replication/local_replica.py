@@ -15,6 +15,7 @@ from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_as
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.replication import clone
 from clussvc.resources.types.mariadb.replication.channel import Channel, Listener
+from clussvc.resources.types.mariadb.replication.drain import drain
 from clussvc.resources.types.mariadb.replication.follower import REBUILD_CAUSES, Follower, ask_primary, connect
 from clussvc.resources.types.mariadb.replication.source import ReplicationSource
 from clussvc.resources.types.mariadb.server import demotion, settings
@@ -23,8 +24,6 @@ from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
 
 ELECTION_WAIT_S: Final = 3.0
 """How long a crashed primary waits for a successor before it recovers as if it were to be the primary again."""
-READERS_WAIT_S: Final = 1.0
-"""How long a promotion lets the locks of readers delay the relay log."""
 CLONE_RETRY_S: Final = (2.0, 10.0, 60.0, 300.0)
 REBUILDS_MAX: Final = 3
 """Automatic rebuilds in one run of the resource. Each keeps a set of data."""
@@ -269,7 +268,7 @@ class LocalReplica:
         with follower.lock:
             if self.is_restarting:
                 raise ClusterError("not-a-candidate", "the replica is being rebuilt")
-            self._drain()
+            drain(follower.upstream, server, self._stopping)
             follower.upstream.forget()
             follower.is_primary = True
             if self.layout.reset_mark.exists():
@@ -291,16 +290,6 @@ class LocalReplica:
     def schedule_events(self) -> None:
         """Switch the primary's event scheduler as Settings says."""
         self.server.control.query("SET GLOBAL event_scheduler = %s", int(settings.runs_events(self.layout)))
-
-    def _drain(self) -> None:
-        upstream, readers_until_s = self.follower.upstream, time.monotonic() + READERS_WAIT_S
-        while not upstream.hold():
-            if time.monotonic() > readers_until_s:
-                if error := upstream.apply_error() or upstream.missing_backlog():
-                    raise ClusterError("not-a-candidate", f"the replica cannot apply what it has received: {error}")
-                demotion.disconnect_clients(self.server.control)
-            if self._stopping.wait(0.002):
-                raise ClusterError("not-permitted", "the replica is being stopped")
 
     def demote(self) -> None:
         """End all writes. The replicas stay connected."""
