@@ -29,6 +29,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.operations import Lock, find_holder
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
+from clussvc.model.resources.data_warnings import CANNOT_COMMIT, DATA_CODES
 from clussvc.model.resources.failures import (
     IGNORED_FAILURE,
     NodeFailure,
@@ -54,7 +55,7 @@ from clussvc.resource_manager.paths.implied import (
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
-_WARNING_CODES = (*CONDITION_CODES, "disk-space", "disk-paths")
+_WARNING_CODES = (*CONDITION_CODES, *DATA_CODES, "disk-space", "disk-paths")
 """The warnings whose key is also the code of their problem."""
 
 
@@ -370,8 +371,12 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
             summary = f"{name} has a warning on {owner}"
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
             code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
-            affected = listed_name(config, _serving_group(config, resource) if code == DURABILITY else group)
+            concerns_data = code in (DURABILITY, *DATA_CODES)
+            affected = listed_name(config, _serving_group(config, resource) if concerns_data else group)
             level = Level.FAIL if text in unsaved_warnings(resource).values() else Level.WARNING
+            if code == CANNOT_COMMIT:
+                summary = f"{affected} cannot commit on {owner}"
+                level = Level.FAIL
             cause = text.rstrip(".")
             yield problem(
                 code=code, level=level, area="groups", group=affected, summary=summary, cause=cause, next_step=step

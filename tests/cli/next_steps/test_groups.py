@@ -24,6 +24,7 @@ from tests.cli.next_steps.user import APP, OTHER, SERVER, VALIDATE, covers
 from tests.suggested import copied, shell_words
 
 WARNINGS = ("resource-warning", "disk-space", "disk-paths", "durability")
+DATA = ("cannot-commit", "setting-changed", "keyless-tables")
 CONDITIONS = ("server-busy", "server-loading", "server-locked-out", "server-not-ready")
 
 
@@ -207,10 +208,10 @@ def test_a_dependency_that_is_set_to_offline(user):
     assert user.online_on()
 
 
-@covers(*WARNINGS, *CONDITIONS)
+@covers(*WARNINGS, *DATA, *CONDITIONS)
 def test_warnings(user):
     user.create("GroupType=Parallel")
-    for code in (*WARNINGS, *CONDITIONS):
+    for code in (*WARNINGS, *DATA, *CONDITIONS):
         user.access.warn(f"{SERVER}#2", code, f"The cause of {code}.")
         user.inspect(code, f"The cause of {code}")
 

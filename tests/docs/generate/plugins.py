@@ -24,6 +24,7 @@ _MODULES = (
     "types",
     "paths",
     "masking",
+    "data_warnings",
     "replication",
     "metrics",
     "jobs",

@@ -1,0 +1,27 @@
+"""The warnings that all databases share. A key begins with the code of its problem, and may continue with ``:NAME``."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+CANNOT_COMMIT: Final = "cannot-commit"
+"""The key of the warning that a client of the primary could not commit. Name the session or setting that blocks it."""
+SETTING_CHANGED: Final = "setting-changed"
+"""The key of the warning that a setting was changed by hand on one server, and would not survive a switchover."""
+UNPROTECTED_TABLES: Final = "durability:tables"
+"""The key of the warning about tables whose rows a crash, a restart or a failover can lose."""
+KEYLESS_TABLES: Final = "keyless-tables"
+"""The key of the warning about large tables without a primary key, whose changes a replica applies slowly."""
+DATA_CODES: Final = (CANNOT_COMMIT, SETTING_CHANGED, KEYLESS_TABLES)
+NAMES_LENGTH_MAX: Final = 300
+
+
+def list_names(names: Collection[str]) -> str:
+    """Join as many names as fit into a warning, in alphabetical order, and count the others."""
+    listed: list[str] = []
+    for name in sorted(names):
+        if listed and len(", ".join([*listed, name])) > NAMES_LENGTH_MAX:
+            return f"{', '.join(listed)} and {len(names) - len(listed)} more"
+        listed.append(name)
+    return ", ".join(listed)
