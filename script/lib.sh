@@ -127,6 +127,14 @@ missing_for_postgresql() {
     [[ -d /usr/lib/python3/dist-packages/etcd ]] || printf '%s\n' python3-etcd
 }
 
+# For script/test-mariadb.
+missing_for_mariadb() {
+    local each
+    for each in mariadbd:mariadb-server mariadb-backup:mariadb-backup mkfs.ext4:e2fsprogs nft:nftables; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+}
+
 # For script/test-migration: the cluster managers that users come from, and the servers that their agents run.
 missing_for_migration() {
     local each

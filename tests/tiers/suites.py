@@ -102,6 +102,13 @@ SUITES = (
     _with_servers("releases", "all", "clusters of every earlier release", 7),
     _with_servers("guides", "all", "every guide, command by command", 8),
     _with_servers("mariadb", "all", "faults, settings and adoption of replicated MariaDB", 3),
+    _scripted(
+        "mariadb-11",
+        "the MariaDB tests with version 11.8, on Debian 13",
+        10,
+        script=("script/test-mariadb", "--11.8"),
+        records_tests=False,
+    ),
     _scripted("postgresql", "settings, backups, restores and upgrades of PostgreSQL", 19, packages="postgresql"),
     _scripted("sites", "routed networks, sites, witnesses and mocks of cloud APIs", 30, packages="sites"),
     _scripted("file-servers", "SMB, NFS and Active Directory", 26, packages="file_servers"),
