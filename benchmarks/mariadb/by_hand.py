@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from benchmarks.campaign.subject import must
 from benchmarks.mariadb import sql
-from benchmarks.mariadb.databases import DIRECTORY, MariaDB, as_root, must, servers
+from benchmarks.mariadb.databases import DIRECTORY, MariaDB, as_root, servers
 from cluster_cli.lab.lab import PREFIX, Lab, Node, eventually
 from tests.lab.replicated_database import ADDRESS
 

@@ -16,10 +16,11 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks import postgresql_replicas
+from benchmarks.campaign.checks import Row
+from benchmarks.campaign.subject import new_lab
 from benchmarks.mariadb import sql
 from benchmarks.mariadb.by_hand import ByHand, durability_of
-from benchmarks.mariadb.checks import Row
-from benchmarks.mariadb.databases import Managed, MariaDB, new_lab
+from benchmarks.mariadb.databases import Managed, MariaDB
 from benchmarks.mariadb.pacemaker import PacemakerMariaDB
 from benchmarks.support.lease import await_quiet_lease, lease_ms
 from benchmarks.support.prediction import predicted_outage

@@ -2,39 +2,17 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
-import shutil
-import tempfile
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from benchmarks.campaign.subject import Subject, Supervised, must
 from benchmarks.mariadb import sql
-from benchmarks.mariadb.client import CommitClient
-from benchmarks.mariadb.disks import Disk, cut_power
+from benchmarks.mariadb.client import CommitClient, MariaDBDialect
 from cluster_cli.lab.lab import PREFIX, Lab, Node, Process, eventually
-from tests.lab.replicated_database import ADDRESS, GROUP, MOUNT_POINT, SETTLE_TIMEOUT_S, Database
+from tests.lab.replicated_database import ADDRESS, GROUP, MOUNT_POINT
 
 DIRECTORY: Final = f"{MOUNT_POINT}/db"
-LOG_PATTERNS: Final = ("*.log", "*.err", "*.cnf")
-
-
-@contextlib.contextmanager
-def new_lab(*, slow_disks: bool = False) -> Iterator[Lab]:
-    """Yield three machines in a temporary directory."""
-    with (
-        tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as directory,
-        Lab(directory=Path(directory), slow_disks=slow_disks) as lab,
-    ):
-        yield lab
-
-
-def must(node: Node, *words: str) -> str:
-    """Run a command on a node and return its output. It must succeed."""
-    completed = node.run(*words)
-    assert not completed.returncode, f"{words[0]} on {node.name}: {completed.stdout}{completed.stderr}"
-    return completed.stdout
 
 
 def as_root(node: Node, statements: str) -> str:
@@ -49,23 +27,17 @@ def servers(node: Node) -> list[Process]:
     return [process for process in node.processes() if Path(process.argv[0]).name in ("mariadbd", "mysqld")]
 
 
-class MariaDB(Database):
+class MariaDB(Subject):
     """A primary and two replicas behind one address. Subclasses create and manage them."""
 
     client_class = CommitClient
-    service_limit_s = 60.0
-    """How long commits may pause during a tolerable fault, or after a repair."""
-    recovery_limit_s = SETTLE_TIMEOUT_S
+    dialect = MariaDBDialect()
     phase_s = 1.0
     """The period of the timers on which the length of a failover depends."""
 
     def __init__(self, lab: Lab, *, volatile: bool = False) -> None:
-        """With ``volatile``, the database and the cluster's own data are on disks that ``cut_power`` affects."""
-        self.data_disks = {node: Disk(node, "sql", MOUNT_POINT) for node in lab.nodes if volatile}
-        cluster_disks = [Disk(node, "cluster", str(node.data)) for node in lab.nodes if volatile]
-        self._disks = [*self.data_disks.values(), *cluster_disks]
         self._running_clients: list[CommitClient] = []
-        super().__init__(lab)
+        super().__init__(lab, volatile=volatile)
 
     def client(self, on: Node | None = None) -> CommitClient:
         self._running_clients.append(super().client(on))
@@ -77,32 +49,8 @@ class MariaDB(Database):
             self._running_clients.pop().stop()
         super()._repair(fault, former)
 
-    def mount(self, node: Node) -> None:
-        if not self._disks:
-            super().mount(node)
-        for disk in self._disks:
-            if disk.node is node:
-                disk.mount()
-
-    def cut_power(self, *nodes: Node) -> None:
-        """Crash these machines. Volatile disks lose their unsynced writes."""
-        cut_power(nodes, self._disks)
-
-    def writable(self) -> list[Node]:
-        """Return the nodes whose servers have ``read_only`` off."""
-        return [node for node in self.lab.nodes if sql.is_writable(node)]
-
-    @property
-    def primary(self) -> Node:
-        """The one machine whose server accepts writes."""
-        writable: list[Node] = []
-
-        def is_unique() -> bool:
-            writable[:] = self.writable()
-            return len(writable) == 1
-
-        eventually(is_unique, "exactly one server is writable", timeout_s=self.recovery_limit_s)
-        return writable[0]
+    def servers(self, node: Node) -> list[Process]:
+        return servers(node)
 
     def roles(self) -> list[Node]:
         """Return the primary, the replica that acknowledges its commits, and the other replica."""
@@ -126,30 +74,15 @@ class MariaDB(Database):
         """Wait until both replicas follow the primary."""
         eventually(self.replicates, "both replicas follow the primary", timeout_s=self.recovery_limit_s)
 
-    def supervise(self) -> None:
-        """Do what the operating system or an administrator's script would do during a fault. Called frequently."""
 
-    def save_logs(self, directory: Path) -> None:
-        """Copy the logs and settings of every node. Those on the disk of a machine that is off are left out."""
-        for node in self.lab.nodes:
-            target = directory / node.name
-            target.mkdir(parents=True, exist_ok=True)
-            paths = [*node.directory.glob("*.out"), *node.directory.glob("disk/var-log-*/*.log")]
-            if node.up:
-                disk = Path(f"/proc/{node.holder.pid}/root{MOUNT_POINT}")
-                paths += [path for pattern in LOG_PATTERNS for path in disk.rglob(pattern)]
-            for path in paths:
-                with contextlib.suppress(OSError):
-                    shutil.copy(path, target / f"{path.parent.name}-{path.name}")
-
-
-class Managed(MariaDB):
+class Managed(MariaDB, Supervised):
     """The template mariadb-ha with its default settings."""
 
-    def __init__(self, lab: Lab, *, profile: str | None = None, volatile: bool = False) -> None:
-        """Without a profile, the cluster has its default timing."""
+    def __init__(self, lab: Lab, *, profile: str | None = None, volatile: bool = False, programs: str = "") -> None:
+        """Without a profile, the cluster has its default timing. ``programs`` is the property ProgramFolder."""
         super().__init__(lab, volatile=volatile)
         self._profile = profile
+        self._programs = programs
         self.target_role = 1
         """The index in ``roles`` of the node to which ``move`` switches over."""
 
@@ -158,6 +91,10 @@ class Managed(MariaDB):
         self.cluster.form(self._profile)
         values = (f"address={ADDRESS}/{PREFIX}", f"folder={DIRECTORY}")
         self.command("group", GROUP, "/create", "/template:mariadb-ha", *values)
+        if self._programs:
+            self.command("res", f"{GROUP} Replica", "/priv", f"ProgramFolder={self._programs}")
+            self.command("group", f"{GROUP} Replicas", "/offline", "/wait:60")
+            self.command("group", f"{GROUP} Replicas", "/online", "/wait:60")
         self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:120")
         as_root(self.lab[1], sql.SCHEMA)
 
@@ -185,16 +122,3 @@ class Managed(MariaDB):
 
     def move(self, primary: Node) -> None:
         self.command("group", GROUP, f"/moveto:{self.roles()[self.target_role].name}", "/wait:60")
-
-    def supervise(self) -> None:
-        """Restart every service that has exited, as systemd does."""
-        for node in self.lab.nodes:
-            if node.up and node.service_exited:
-                node.start_service()
-
-    def save_logs(self, directory: Path) -> None:
-        super().save_logs(directory)
-        for node in self.lab.nodes:
-            for command in ("status", "events") if node.up else ():
-                completed = node.cluster(command)
-                (directory / node.name / f"{command}.txt").write_text(completed.stdout + completed.stderr)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from benchmarks.campaign.subject import must
 from benchmarks.mariadb import sql
 from benchmarks.mariadb.by_hand import CONFIG, DATA, FILES, REPLICATION_USER, Unmanaged
-from benchmarks.mariadb.databases import must
 from benchmarks.peers.pacemaker import Pacemaker
 from cluster_cli.lab.lab import PREFIX, Lab, Node, eventually
 from tests.lab.replicated_database import ADDRESS

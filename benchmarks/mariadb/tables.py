@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from benchmarks import postgresql
-from benchmarks.mariadb.checks import Row
+from benchmarks.campaign.checks import Row
 
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[object]]) -> str:
@@ -96,7 +96,12 @@ def rate(results: Row) -> str:
     return _table(header, lines)
 
 
-TABLES: Final = {"faults": faults, "crash": crash, "switchover": switchover, "rate": rate}
+def endurance(results: Row) -> str:
+    header = ("transactions", "rows in gtid_slave_pos", "processor time per transaction, µs", "restart, s")
+    return _table(header, [[row["done"], row["positions"], row["cpu_us"], row["restart_s"]] for row in results["rows"]])
+
+
+TABLES: Final = {"endurance": endurance, "faults": faults, "crash": crash, "switchover": switchover, "rate": rate}
 
 
 def tables(results: Row) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, assert_never
 
-from benchmarks.mariadb.databases import new_lab
+from benchmarks.campaign.subject import new_lab
 from benchmarks.pauses.client import TIMEOUT_S, Client, interruptions
 from benchmarks.pauses.faults import SEQUENCES, Fault, Kind
 from benchmarks.peers.clussvc import GROUP, Clussvc

@@ -128,25 +128,31 @@ def as_postgres(node: Node, *words: str) -> str:
 class Connection:
     """Minimal PostgreSQL connection that can only execute statements."""
 
-    def __init__(self, address: str) -> None:
-        """Connect. Raises OSError, as ``execute`` does."""
-        self._socket = socket.create_connection((address, 5432), timeout=CONNECT_TIMEOUT_S)
-        self._socket.settimeout(RESPONSE_TIMEOUT_S)
+    def __init__(self, server: str | socket.socket, timeout_s: float = RESPONSE_TIMEOUT_S) -> None:
+        """Log in at an address, or over a connected socket. Raises OSError, as ``execute`` does."""
+        if isinstance(server, str):
+            server = socket.create_connection((server, 5432), timeout=CONNECT_TIMEOUT_S)
+        self._socket = server
+        self._socket.settimeout(timeout_s)
         self._stream = self._socket.makefile("rb")
         parameters = b"user\0postgres\0database\0postgres\0\0"
         self._send(b"", struct.pack("!I", PROTOCOL) + parameters)
 
-    def execute(self, statement: str) -> None:
-        """Execute a statement, and return when it is committed."""
-        self._send(b"Q", statement.encode() + b"\0")
+    def execute(self, statement: str) -> list[tuple[str, ...]]:
+        """Execute a statement, and return its rows when it is committed."""
+        return self._send(b"Q", statement.encode() + b"\0")
 
     def close(self) -> None:
         self._stream.close()
         self._socket.close()
 
-    def _send(self, kind: bytes, body: bytes) -> None:
-        """Send a message and read until the server is ready for the next one."""
+    def _send(self, kind: bytes, body: bytes) -> list[tuple[str, ...]]:
         self._socket.sendall(kind + struct.pack("!I", len(body) + 4) + body)
+        return self.read_rows()
+
+    def read_rows(self) -> list[tuple[str, ...]]:
+        """Read until the server is ready for the next message, or reports an error."""
+        rows = []
         answer = b""
         while answer != b"Z":
             head = self._stream.read(5)
@@ -156,6 +162,19 @@ class Connection:
             payload = self._stream.read(size - 4)
             if answer == b"E" or (answer == b"R" and payload[:4] != b"\0\0\0\0"):
                 raise ConnectionError(payload.decode(errors="replace").replace("\0", " "))
+            if answer == b"D":
+                rows.append(_values(payload))
+        return rows
+
+
+def _values(row: bytes) -> tuple[str, ...]:
+    values = []
+    at = 2
+    while at < len(row):
+        length = max(int.from_bytes(row[at : at + 4], "big", signed=True), 0)
+        values.append(row[at + 4 : at + 4 + length].decode())
+        at += 4 + length
+    return tuple(values)
 
 
 def main(words: Sequence[str], connect: Callable[[str], Connection] = Connection) -> None:

@@ -13,21 +13,19 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
+from benchmarks.campaign import checks
+from benchmarks.campaign.checks import Row
+from benchmarks.campaign.faults import KINDS, ROLES, Scene, Trial
+from benchmarks.campaign.subject import Subject, new_lab
+from benchmarks.campaign.writers import Load, Writer
 from benchmarks.faults.trial import gaps
-from benchmarks.mariadb import checks, sql
-from benchmarks.mariadb.checks import Row
-from benchmarks.mariadb.databases import MariaDB, new_lab
-from benchmarks.mariadb.faults import KINDS, ROLES, Scene, Trial
-from benchmarks.mariadb.writers import Load, Writer
 from cluster_cli.lab.lab import Lab, WaitTimeout, eventually
 
 CATCH_UP_S: Final = 20.0
 """How long the replicas have to catch up under load. On a busy host, they may apply more slowly than clients write."""
-NEWEST: Final = "select count(*), max(number) from commits"
-CHECKSUM: Final = "checksum table commits extended"
 
 
-def run(make_database: Callable[[Lab], MariaDB], trials: Iterable[Trial], logs: Path) -> Iterator[Row]:
+def run(make_database: Callable[[Lab], Subject], trials: Iterable[Trial], logs: Path) -> Iterator[Row]:
     """Yield the result of each trial. After a violation, the logs are saved and a new database takes over."""
     pending = deque(trials)
     while pending:
@@ -36,7 +34,8 @@ def run(make_database: Callable[[Lab], MariaDB], trials: Iterable[Trial], logs: 
             try:
                 database.create()
                 database.settle()
-                with Load(lab, database.address).started() as load:
+                with Load(lab, database.address, database.dialect).started() as load:
+                    eventually(lambda: all(client.acknowledged for client in load.clients), "all clients commit")
                     yield from _until_violation(Campaign(database, load), pending, logs)
             except BaseException:
                 database.save_logs(logs / "aborted")
@@ -59,12 +58,13 @@ def _until_violation(campaign: Campaign, pending: deque[Trial], logs: Path) -> I
 class Campaign:
     """The trials on one database."""
 
-    def __init__(self, database: MariaDB, load: Load) -> None:
+    def __init__(self, database: Subject, load: Load) -> None:
         self._database = database
         self._load = load
         self._lab = database.lab
         self._checked_until_s = time.monotonic()
         self._counted = 0
+        self._contents: list[object] = []
         self._first_answer = 0
         """The index of the client's last commit before the current trial."""
 
@@ -183,28 +183,39 @@ class Campaign:
         }
 
     def _converges(self) -> bool:
-        def is_equal(statement: str) -> bool:
-            first, *others = (sql.query(node, statement) for node in self._lab.nodes)
-            return bool(first) and all(rows == first for rows in others)
-
         try:
-            limit_s = self._database.recovery_limit_s
-            eventually(lambda: is_equal(NEWEST) and is_equal(CHECKSUM), "the servers are equal", timeout_s=limit_s)
+            eventually(self._are_equal, "the servers are equal", timeout_s=self._database.recovery_limit_s)
         except WaitTimeout:
             return False
         return True
+
+    def _are_equal(self) -> bool:
+        """Commit what is in doubt, as a transaction manager would, and compare the servers."""
+        dialect = self._database.dialect
+        contents = []
+        try:
+            for node in self._database.roles():
+                with dialect.session_on(node) as session:
+                    for name in dialect.prepared(session) if dialect.is_writable(session) else ():
+                        session.execute(dialect.commit_prepared(name))
+                    contents.append([dialect.prepared(session), dialect.contents(session)])
+        except OSError:
+            return False
+        self._contents = contents
+        return all(other == contents[0] for other in contents)
 
     def _lost(self) -> set[tuple[float, str, int]]:
         """Return the time, writer and number of each acknowledged commit that a writable server lacks."""
         # Copy the records first: a commit that is acknowledged after a server was read would seem lost.
         records = [(writer.name, list(writer.acknowledged)) for writer in self._load.committers]
+        dialect = self._database.dialect
         lost = set()
         for node in self._database.writable():
+            with dialect.session_on(node) as session:
+                stored = set(map(int, dialect.prepared(session)))
+                stored |= dialect.stored_numbers(session)
             for name, commits in records:
-                if not commits:
-                    continue
                 times_s = {number: ended_s for number, _, ended_s in commits}
-                stored = sql.stored_numbers(node, commits[0][0], commits[-1][0])
                 lost |= {(times_s[number], name, number) for number in checks.missing(times_s, stored)}
         return lost
 
@@ -222,3 +233,4 @@ class Campaign:
             for writer in (*self._load.committers, *self._load.rollback_probes)
         ]
         (directory / "writers.json").write_text(json.dumps(history))
+        (directory / "contents.json").write_text(json.dumps(self._contents, indent=1))

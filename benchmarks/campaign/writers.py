@@ -10,23 +10,28 @@ import contextlib
 import itertools
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Final
 
-import pymysql
-
+from benchmarks.campaign import transactions
+from benchmarks.campaign.dialects import Dialect, ReadOnly, Session
 from benchmarks.faults.servers import Span
-from benchmarks.mariadb import sql
 from cluster_cli.lab.lab import NETWORK, Holder, Lab
 
 NUMBERS_PER_WRITER: Final = 10_000_000
 MACHINE_ADDRESS: Final = f"{NETWORK}.101"
-READ_ONLY_ERROR: Final = 1290
 IMPATIENT_S: Final = 0.5
 PATIENT_S: Final = 30.0
 """The timeout of writers that outwait a failover, to catch a commit that is acknowledged late and then lost."""
+PATIENT_RATES_HZ: Final = {
+    transactions.small: 10,
+    transactions.large: 10,
+    transactions.two_phase: 10,
+    transactions.long_running: 0.5,
+    transactions.schema_change: 1,
+}
 
 
 @dataclass(kw_only=True)
@@ -36,9 +41,10 @@ class Writer:
     name: str
     machine: Callable[[], Holder | None]
     address: str
-    rate_hz: int
+    rate_hz: float
     timeout_s: float
-    payload_bytes: int = 200
+    dialect: Dialect
+    transaction: Callable[[Dialect, int], transactions.Transaction] = transactions.small
     commits: bool = True
     is_probe: bool = False
     """A probe stays connected to a read-only server. A client reconnects, because the address may have moved."""
@@ -46,7 +52,7 @@ class Writer:
     """Each committed number with the times of its request and response."""
     spans: list[Span] = field(default_factory=list)
     """The periods in which every attempt succeeded."""
-    _connection: pymysql.Connection | None = None
+    _connection: Session | None = None
 
     def run(self, first: int, running: threading.Event, stopped: threading.Event) -> None:
         """Write until ``stopped`` is set. A writer that commits pauses while ``running`` is clear."""
@@ -56,7 +62,8 @@ class Writer:
             if self.commits:
                 running.wait()
             number, begun_s = next(numbers), time.monotonic()
-            if self._write(number):
+            transaction = self.transaction(self.dialect, number)
+            if self._execute(transaction.statements):
                 ended_s = time.monotonic()
                 if span is None:
                     span = Span(self.name, ended_s, begun_s)
@@ -64,19 +71,21 @@ class Writer:
                 span.to_s = begun_s
                 if self.commits:
                     self.acknowledged.append((number, begun_s, ended_s))
+                self._execute(transaction.afterwards)
+                if transaction.disconnects:
+                    self._disconnect()
             else:
                 span = None
             stopped.wait(begun_s + 1 / self.rate_hz - time.monotonic())
         self._disconnect()
 
-    def _write(self, number: int) -> bool:
-        insert = f"insert into commits values ({number}, repeat('x', {self.payload_bytes}))"
+    def _execute(self, statements: Sequence[str]) -> bool:
         try:
-            self._connection = self._connection or sql.connect(self.machine(), self.address, self.timeout_s)
-            for statement in (insert,) if self.commits else ("begin", insert, "rollback"):
-                self._connection.query(statement)
-        except sql.ERRORS as error:
-            if not (self.is_probe and error.args[:1] == (READ_ONLY_ERROR,)):
+            self._connection = self._connection or self.dialect.connect(self.machine(), self.address, self.timeout_s)
+            for statement in statements:
+                self._connection.execute(statement)
+        except OSError as error:
+            if not (self.is_probe and isinstance(error, ReadOnly)):
                 self._disconnect()
             return False
         return True
@@ -90,25 +99,27 @@ class Writer:
 class Load:
     """All writers of one database."""
 
-    def __init__(self, lab: Lab, address: str) -> None:
+    def __init__(self, lab: Lab, address: str, dialect: Dialect) -> None:
         machine = lab.add_machine("writers")
         lab.plug("pw", machine, address=MACHINE_ADDRESS, mac="02:77:00:00:00:fe")
-        remote = {"machine": lambda: machine, "address": address}
+        remote = {"machine": lambda: machine, "address": address, "dialect": dialect}
         self.client = Writer(name="client", rate_hz=50, timeout_s=IMPATIENT_S, **remote)
         """The writer whose commits define the outage."""
         patient = [
-            Writer(name=f"client of {size} bytes", rate_hz=10, timeout_s=PATIENT_S, payload_bytes=size, **remote)
-            for size in (200, 2000)
+            Writer(name=kind.__name__, rate_hz=rate_hz, timeout_s=PATIENT_S, transaction=kind, **remote)
+            for kind, rate_hz in PATIENT_RATES_HZ.items()
         ]
         self.commit_probes: list[Writer] = []
         self.rollback_probes: list[Writer] = []
         for node in lab.nodes:
             local = {"name": node.name, "machine": lambda node=node: node.holder, "address": node.address}
-            self.commit_probes.append(Writer(rate_hz=10, timeout_s=PATIENT_S, is_probe=True, **local))
+            local |= {"dialect": dialect, "is_probe": True}
+            self.commit_probes.append(Writer(rate_hz=10, timeout_s=PATIENT_S, **local))
             self.rollback_probes.append(
-                Writer(rate_hz=20, timeout_s=IMPATIENT_S, commits=False, is_probe=True, **local)
+                Writer(rate_hz=20, timeout_s=IMPATIENT_S, commits=False, transaction=transactions.rolled_back, **local)
             )
-        self.committers = [self.client, *patient, *self.commit_probes]
+        self.clients = [self.client, *patient]
+        self.committers = [*self.clients, *self.commit_probes]
         self._running = threading.Event()
         self._loops: list[Future[None]] = []
 

@@ -1,12 +1,12 @@
-"""The verdicts and the plan of the fault campaign, ``benchmarks.mariadb``."""
+"""The verdicts and the plan of the fault campaign, ``benchmarks.campaign``."""
 
 import itertools
 
 import pytest
 
+from benchmarks.campaign.checks import is_served, missing, overlaps, violations
+from benchmarks.campaign.faults import KINDS, plan
 from benchmarks.faults.servers import Span
-from benchmarks.mariadb.checks import is_served, missing, overlaps, violations
-from benchmarks.mariadb.faults import KINDS, plan
 
 PASSED = {
     "lost": 0,

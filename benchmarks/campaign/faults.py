@@ -13,9 +13,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from benchmarks.campaign.subject import Subject, must
 from benchmarks.faults.catalogue import LINKS, PARTIAL
-from benchmarks.mariadb import sql
-from benchmarks.mariadb.databases import MariaDB, must, servers
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import Node, signal_all
@@ -27,8 +26,8 @@ REPLICAS: Final = ROLES[1:]
 HOLD_S: Final = (2.0, 5.0)
 STALLED_SYNC_MS: Final = 5_000
 PORT_RULES: Final = {
-    "from the primary": ("input", f"iifname eth0 tcp sport {sql.PORT}"),
-    "to the primary": ("output", f"oifname eth0 tcp dport {sql.PORT}"),
+    "from the primary": ("input", "iifname eth0 tcp sport"),
+    "to the primary": ("output", "oifname eth0 tcp dport"),
 }
 
 
@@ -36,7 +35,7 @@ PORT_RULES: Final = {
 class Scene:
     """What a fault acts on."""
 
-    database: MariaDB
+    database: Subject
     nodes: Sequence[Node]
     """The nodes in the order of ROLES."""
     target: Node
@@ -67,7 +66,7 @@ def crash(scene: Scene) -> None:
 
 
 def kill_server(scene: Scene) -> None:
-    signal_all(servers(scene.target), signal.SIGKILL)
+    signal_all(scene.database.servers(scene.target), signal.SIGKILL)
 
 
 def kill_service(scene: Scene) -> None:
@@ -107,15 +106,15 @@ def _block_port(scene: Scene, replica: Node) -> None:
     direction = scene.rng.choice(sorted(PORT_RULES))
     scene.notes.append(f"{replica.name} loses packets {direction}")
     hook, match = PORT_RULES[direction]
-    chain = f"chain drops {{ type filter hook {hook} priority 0; {match} drop; }}"
+    chain = f"chain drops {{ type filter hook {hook} priority 0; {match} {scene.database.dialect.port} drop; }}"
     must(replica, "nft", f"table inet campaign {{ {chain}; }}")
     scene.undo.callback(lambda: replica.up and replica.run("nft", "delete table inet campaign"))
 
 
 def stall_server(scene: Scene) -> None:
-    signal_all(servers(scene.target), signal.SIGSTOP)
+    signal_all(scene.database.servers(scene.target), signal.SIGSTOP)
     # The cluster may kill the server meanwhile, so look the processes up again.
-    scene.undo.callback(lambda: signal_all(servers(scene.target), signal.SIGCONT))
+    scene.undo.callback(lambda: signal_all(scene.database.servers(scene.target), signal.SIGCONT))
 
 
 def stall_node(scene: Scene) -> None:
@@ -160,9 +159,9 @@ def crash_synchronous_then_primary(scene: Scene) -> None:
 
 def kill_synchronous_then_primary(scene: Scene) -> None:
     primary, synchronous, _ = scene.nodes
-    signal_all(servers(synchronous), signal.SIGKILL)
+    signal_all(scene.database.servers(synchronous), signal.SIGKILL)
     scene.wait_up_to(1)
-    signal_all(servers(primary), signal.SIGKILL)
+    signal_all(scene.database.servers(primary), signal.SIGKILL)
 
 
 def block_then_crash(scene: Scene) -> None:
