@@ -18,7 +18,10 @@ from clussvc.resources.types.mariadb.server.programs import port_problems, versi
 
 
 def test_only_the_public_interface_is_imported():
-    assert not private_imports("clussvc.resources.types.mariadb")
+    """Backups share code with PostgreSQL's, which is not offered to plug-ins."""
+    of_backups = private_imports("clussvc.resources.types.mariadb.backup")
+
+    assert not set(private_imports("clussvc.resources.types.mariadb")) - set(of_backups)
 
 
 @pytest.mark.parametrize(
