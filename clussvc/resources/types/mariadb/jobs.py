@@ -12,6 +12,7 @@ from typing import Any, Final
 from clussvc.plugin import masking
 from clussvc.plugin.jobs import ClusterError, Job, job
 from clussvc.plugin.paths import GuardedPath
+from clussvc.resources.types.mariadb.integrity.tables import adoption_warnings
 from clussvc.resources.types.mariadb.server import existing, programs
 from clussvc.resources.types.mariadb.server.layout import Layout, size_of, sync_path
 
@@ -42,6 +43,7 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
     series = re.search(r"Ver (\d+\.\d+)", built_in)
     problems = [*existing.problems(source, options, series[1] if series else ""), *_location_problems(source, layout)]
     settings, warnings = existing.import_options(options)
+    warnings += adoption_warnings(source)
     if options.get("port", "3306") != str(layout.port):
         warnings.append(f"The port will change from {options.get('port', 3306)} to {layout.port}. --port sets it.")
     is_running = programs.server_on(source) is not None

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar, Final
 
@@ -36,13 +35,12 @@ from clussvc.plugin.types import (
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.server import events, programs, settings
 from clussvc.resources.types.mariadb.server.gtid import History
-from clussvc.resources.types.mariadb.server.health import STALL_TIMEOUT_S, WriteProbe, nontransactional_tables
+from clussvc.resources.types.mariadb.server.health import STALL_TIMEOUT_S, WriteProbe
 from clussvc.resources.types.mariadb.server.layout import DEFAULT_PORT, Layout, peer_port_of
 from clussvc.resources.types.mariadb.server.session import SERVER_FULL, SqlError
 from clussvc.resources.types.mariadb.values import REPLICA_TYPE
 
 SOCKET_PATH_BYTES_MAX: Final = 107
-TABLE_CHECK_INTERVAL_S: Final = 30.0
 _CONNECTIONS: Final = "SELECT @@global.max_connections AS most, COUNT(*) AS open FROM information_schema.processlist"
 
 
@@ -107,7 +105,6 @@ class MariaDBReplica(ReplicaType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._run: LocalReplica | None = None
-        self._table_check_s = 0.0
 
     # --- Checks before it runs ------------------------------------------------------------------------------------
 
@@ -221,7 +218,6 @@ class MariaDBReplica(ReplicaType):
             raise ClusterError("not-ready", f"{layout.folder} is a data directory itself; choose another Folder")
         layout.prepare()
         self._probe = WriteProbe(layout.folder / "probe")
-        self._table_check_s = 0.0
         self._run = LocalReplica(self.resource, layout)
         self._run.start()
 
@@ -305,23 +301,13 @@ class MariaDBReplica(ReplicaType):
         with contextlib.suppress(SqlError):  # A backup or a waiting commit can hold the locks that this needs.
             server.accounts.repair(local.layout)
             if (source := local.source) is not None:
-                source.events = events.enabled_events(server.probe) if settings.runs_events(local.layout) else None
-        self._check_tables(local)
+                enabled = events.enabled_events(server.probe)
+                is_needed = enabled or source.events is not None or settings.runs_events(local.layout)
+                source.events = enabled if is_needed else None
         if connections["open"] < connections["most"]:
             return True
         answer = f"all {connections['most']} connections are in use. Close some, or raise max_connections in Settings"
         return self.resource.report_health("busy", answer)
-
-    def _check_tables(self, local: LocalReplica) -> None:
-        if local.source is not None and time.monotonic() < self._table_check_s:
-            return
-        self._table_check_s = time.monotonic() + TABLE_CHECK_INTERVAL_S
-        tables = nontransactional_tables(local.layout.data) if local.source is not None else []
-        if tables:
-            text = f"a crash can lose or damage tables that are not transactional, such as {tables[0]}"
-            self.resource.raise_warning("durability:tables", f"{text}. Convert them: ALTER TABLE ... ENGINE=InnoDB")
-        else:
-            self.resource.clear_warning("durability:tables")
 
     # --- The replication contract ---------------------------------------------------------------------------------
 
@@ -338,6 +324,8 @@ class MariaDBReplica(ReplicaType):
         local = self._local
         if local.is_restarting:
             return "it is being rebuilt"
+        if local.follower.awaits_clone:
+            return "its data are in doubt after a crash, and it has not been cloned yet"
         return f"the disk of {local.layout.folder} is full" if local.layout.is_full else ""
 
     def follow(self, leader: Primary) -> None:

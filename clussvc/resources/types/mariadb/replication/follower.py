@@ -10,7 +10,9 @@ from typing import Any, Final
 
 from clussvc.plugin.replication import Primary, is_in_sync
 from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel
+from clussvc.resources.types.mariadb.replication.pruning import ListPruner
 from clussvc.resources.types.mariadb.replication.upstream import NOT_CONNECTED, Source, Upstream
 from clussvc.resources.types.mariadb.server import events, settings
 from clussvc.resources.types.mariadb.server.accounts import STREAMER, acknowledger
@@ -24,11 +26,17 @@ CONNECT_TIMEOUT_S: Final = 1.0
 REPORT_TIMEOUT_S: Final = 4.0
 DIVERGED: Final = "diverged"
 OUTDATED: Final = "outdated"
+UNCERTAIN: Final = "crashed"
 REBUILD_CAUSES: Final = {
+    UNCERTAIN: "its data may differ from those of the primary after a crash",
     DIVERGED: "it has transactions that the primary lacks, or is another database",
     OUTDATED: "the primary no longer has the binary logs that it needs",
 }
 """By the label under which the data are kept."""
+
+
+class PrimaryBusyError(OSError):
+    """The primary's node has accepted a request, but has not answered in time."""
 
 
 def connect(layout: Layout, address: str, timeout_s: float = IDLE_TIMEOUT_S) -> Channel:
@@ -42,16 +50,27 @@ def ask_primary(layout: Layout, address: str) -> dict[str, Any]:
     """Return the ``history`` of the primary, and whether it was ``forced``. Raises OSError if it is not the primary."""
     with contextlib.closing(connect(layout, address, REPORT_TIMEOUT_S)) as channel:
         channel.send({"request": "history"})
-        return channel.receive()
+        try:
+            return channel.receive()
+        except TimeoutError:
+            raise PrimaryBusyError("its server does not answer") from None
 
 
 class Follower:
     """Two threads for one run of the server. One changes the replication, and the other reports to the primary."""
 
-    def __init__(self, resource: Resource, server: Server, rebuild: Callable[[str], None]) -> None:
+    def __init__(
+        self, resource: Resource, server: Server, crash_check: CrashCheck, rebuild: Callable[[str], None]
+    ) -> None:
         """``rebuild`` is called in the follower's thread, with a key of REBUILD_CAUSES."""
         self._resource, self._server, self._rebuild = resource, server, rebuild
         self.upstream = Upstream(server)
+        self._crash_check = crash_check
+        self._pruner = ListPruner(server.control)
+        self._is_primary_blocked: bool | None = None
+        """Whether the primary's commits lack an acknowledger; None until it has reported that."""
+        self.stands_in = False
+        """Whether the replica offers to acknowledge although its data are in doubt."""
         self.lock = threading.RLock()
         """Held while the replication or the role is changed."""
         self.is_primary = False
@@ -81,6 +100,7 @@ class Follower:
     def follow(self, leader: Primary | None) -> None:
         """Replicate from this primary, or from none."""
         self.leader, self._problem, self._events = leader, "", None
+        self._is_primary_blocked = None
         if (channel := self._channel) is not None:
             channel.interrupt()
         self._wake.set()
@@ -96,8 +116,19 @@ class Follower:
         self._acknowledges = acknowledges
         self._wake.set()
 
+    @property
+    def awaits_clone(self) -> bool:
+        """Whether the data are in doubt, and have met a primary whose data are to replace them."""
+        return bool(self._crash_check.doubt) and self._checked is not None
+
+    @property
+    def _is_withdrawn(self) -> bool:
+        return bool(self._crash_check.doubt) and not self.stands_in
+
     def problem(self) -> str:
         """Return why the replica does not replicate, or ""."""
+        if self._is_withdrawn and not self._problem:
+            return f"it is about to be cloned, because {self._crash_check.doubt}"
         problem = self._problem or self.upstream.problem()
         return f"{problem}: {self._error}" if problem == NOT_CONNECTED and self._error else problem
 
@@ -154,7 +185,21 @@ class Follower:
             self._checked, self._problem = (leader, own), ""
             is_done = self.upstream.follow(self._source(leader), lambda: is_in_sync(self._resource))
             self._copy_events()
-            return is_done or bool(self.upstream.apply_error())
+            self._pruner.step()
+            has_failed = bool(self.upstream.apply_error())
+        if self._crash_check.doubt:
+            self._replace_doubtful_data(can_replicate=not has_failed)
+        return is_done or has_failed
+
+    def _replace_doubtful_data(self, *, can_replicate: bool) -> None:
+        """Clone the primary. That cannot finish while commits are blocked, so acknowledge them if nobody else does."""
+        if self._is_primary_blocked is None:
+            return
+        if self._is_primary_blocked and can_replicate:
+            self.stands_in = True
+            return
+        self.stands_in = self.stands_in and self._acknowledges
+        self._rebuild(UNCERTAIN)
 
     def _history(self) -> History:
         return self._server.history(self._server.control)
@@ -164,6 +209,9 @@ class Follower:
         ends, layout = self.upstream.ends(), self._server.layout
         try:
             answer = ask_primary(layout, self._address(leader))
+        except PrimaryBusyError:
+            self._problem = f"the primary's server on {leader.node} does not answer; a lock may block it"
+            raise
         except OSError as error:
             self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
             raise
@@ -210,8 +258,10 @@ class Follower:
             while self.leader == leader:
                 message = channel.receive()
                 self._events = message.get("events")
+                self._is_primary_blocked = bool(message.get("blocked"))
                 if self._is_awaited != message.get("awaited"):
                     self._is_awaited = bool(message.get("awaited"))
                     self._wake.set()
-                progress = self.upstream.progress() if self._may_act and not self._problem else None
+                is_usable = self._may_act and not self._problem and not self._is_withdrawn
+                progress = self.upstream.progress() if is_usable else None
                 channel.send(progress.encode() if progress else {})

@@ -13,10 +13,18 @@ from typing import Final, TypeVar
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
 from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
+from clussvc.resources.types.mariadb.integrity.inspector import Inspector
 from clussvc.resources.types.mariadb.replication import clone
 from clussvc.resources.types.mariadb.replication.channel import Channel, Listener
 from clussvc.resources.types.mariadb.replication.drain import drain
-from clussvc.resources.types.mariadb.replication.follower import REBUILD_CAUSES, Follower, ask_primary, connect
+from clussvc.resources.types.mariadb.replication.follower import (
+    REBUILD_CAUSES,
+    UNCERTAIN,
+    Follower,
+    ask_primary,
+    connect,
+)
 from clussvc.resources.types.mariadb.replication.source import ReplicationSource
 from clussvc.resources.types.mariadb.server import demotion, settings
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
@@ -24,6 +32,8 @@ from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
 
 ELECTION_WAIT_S: Final = 3.0
 """How long a crashed primary waits for a successor before it recovers as if it were to be the primary again."""
+LEAVE_WAIT_S: Final = 5.0
+"""How long a finished clone waits for the replica to leave the synchronous set."""
 CLONE_RETRY_S: Final = (2.0, 10.0, 60.0, 300.0)
 REBUILDS_MAX: Final = 3
 """Automatic rebuilds in one run of the resource. Each keeps a set of data."""
@@ -49,6 +59,8 @@ class LocalReplica:
         self.is_cloning = False
         self.server: Server
         self.follower: Follower
+        self._crash_check: CrashCheck
+        self._inspector: Inspector | None = None
         self._started: tuple[Server, Follower | None] | None = None
         self._donor = clone.Donor(resource)
         self._rule = CommitRule(count=1)
@@ -64,9 +76,11 @@ class LocalReplica:
         """Get data if there are none, and start the server as a replica."""
         self._wait_until(self._get_data)
         self._resource.clear_warning("clone")
+        self.layout.incoming.remove_tree(ignore_errors=True)  # A crash may have interrupted a clone.
         self._wait_until(self._has_space)
         deadline_s = time.monotonic() + ELECTION_WAIT_S
         recovery = self._wait_until(lambda: self._choose_recovery(deadline_s))
+        self._crash_check = CrashCheck(self.layout)
         self._start_server(truncate=recovery is Recovery.TRUNCATE)
         self.follower.start()
         self.is_restarting = False
@@ -89,6 +103,8 @@ class LocalReplica:
         """Stop the threads, and return the server if one was started."""
         self._stopping.set()
         self._listener.close()
+        if self._inspector is not None:
+            self._inspector.stop()
         if (source := self.source) is not None:
             source.close()
         server, follower = self._started or (None, None)
@@ -160,8 +176,11 @@ class LocalReplica:
         if not server.runs:
             raise ClusterError("start-failed", self._describe_exit())
         server.settle()
+        self._crash_check.conclude(server, is_truncated=truncate)
+        self._inspector = Inspector(resource, server, self._crash_check)
+        self._inspector.start()
         self.layout.primary_mark.unlink(missing_ok=True)
-        self.follower = Follower(resource, server, self._rebuild)
+        self.follower = Follower(resource, server, self._crash_check, self._rebuild)
         self._started = server, self.follower
 
     def _describe_exit(self) -> str:
@@ -211,6 +230,8 @@ class LocalReplica:
         if layout.data.exists() and any(layout.data.iterdir()):
             kept = set_aside(layout.data, new_label(layout.data, reason))
             cause = REBUILD_CAUSES.get(reason, "it had no complete database")
+            if reason == UNCERTAIN:
+                cause = self._crash_check.doubt
             self._resource.report_event(f"the replica was cloned, because {cause}. Its data are kept in {kept}")
         layout.primary_mark.unlink(missing_ok=True)
         layout.incoming.rename(layout.data)
@@ -227,6 +248,7 @@ class LocalReplica:
         try:
             if not self._fetch():
                 return
+            self._leave_sync_set(old)
             with old.lock:
                 if old.is_primary or is_in_sync(resource) or self._stopping.is_set():
                     return
@@ -238,14 +260,26 @@ class LocalReplica:
                 raise
             resource.failed(f"the rebuild failed: {error}")
         finally:
+            if not self._stopping.is_set():  # The next run removes it, and may be using the directory already.
+                self.layout.incoming.remove_tree(ignore_errors=True)
             self.is_cloning = False
 
+    def _leave_sync_set(self, follower: Follower) -> None:
+        follower.stands_in = False
+        deadline_s = time.monotonic() + LEAVE_WAIT_S
+        while follower.awaits_clone and is_in_sync(self._resource) and time.monotonic() < deadline_s:
+            if self._stopping.wait(0.05):
+                return
+
     def _replace_server(self, old: Follower, reason: str) -> None:
+        assert self._inspector is not None
+        self._inspector.stop()
         self.server.shut_down()
         if self.server.process.wait(self._resource.pending_timeout_ms) is None:
             self.server.kill()
             self.server.process.wait(NO_LIMIT_MS)
         self._install(reason)
+        self._crash_check = CrashCheck(self.layout)
         self._start_server(truncate=False)
         self.is_restarting = False
         self.follower.set_acknowledging(old.acknowledges)
@@ -271,6 +305,7 @@ class LocalReplica:
             drain(follower.upstream, server, self._stopping)
             follower.upstream.forget()
             follower.is_primary = True
+            self._accept_data()
             if self.layout.reset_mark.exists():
                 # Begin a new history, so that no replica takes its own for a part of it.
                 server.control.query("RESET MASTER")
@@ -286,6 +321,16 @@ class LocalReplica:
             source.watchdog.start()
             server.control.query("SET GLOBAL read_only = 0, tx_read_only = 0")
             self.schedule_events()
+            assert self._inspector is not None
+            self._inspector.set_role(is_primary=True)
+
+    def _accept_data(self) -> None:
+        doubt = self._crash_check.accept(self.server)
+        if doubt:
+            self._resource.report_event(
+                f"this server is the primary although {doubt}, so its replicas may differ from it. Compare them, or"
+                " rebuild them with 'cluster replica rebuild'"
+            )
 
     def schedule_events(self) -> None:
         """Switch the primary's event scheduler as Settings says."""
@@ -294,6 +339,8 @@ class LocalReplica:
     def demote(self) -> None:
         """End all writes. The replicas stay connected."""
         self._donor.abort()
+        if self._inspector is not None:
+            self._inspector.set_role(is_primary=False)
         demotion.stop_writes(self.server.probe)
         source, self.source = self.source, None
         if source is not None:
@@ -312,7 +359,7 @@ class LocalReplica:
         if request["request"] == "report":
             source.serve(request["node"], channel)
         elif request["request"] == "history":
-            history = self.server.history(self.server.control)
+            history = self.server.history(self.server.probe)
             channel.send({"history": str(history), "forced": self.layout.forced_mark.exists()})
         elif request["request"] == "clone":
             self._donor.serve(self.server, channel)

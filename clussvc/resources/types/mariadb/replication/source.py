@@ -70,7 +70,8 @@ class ReplicationSource:
         link = self._links[node] = _Link()
         try:
             while not self._is_over and self._links.get(node) is link:
-                channel.send({"events": self.events, "awaited": self.rule.count > 0 and node in self.rule.replicas})
+                is_awaited = self.rule.count > 0 and node in self.rule.replicas
+                channel.send({"events": self.events, "awaited": is_awaited, "blocked": self._lacks_acknowledger()})
                 message = channel.receive()
                 with self._changed:
                     link.progress = Progress.decode(message) if message else None
@@ -81,6 +82,13 @@ class ReplicationSource:
             with self._changed:
                 if self._links.get(node) is link:
                     del self._links[node]
+
+    def _lacks_acknowledger(self) -> bool:
+        """Return whether commits wait although no replica acknowledges them, as in strict mode."""
+        rule = self.rule
+        links = [self._links.get(node) for node in rule.replicas]
+        reports = [link.progress for link in links if link is not None]
+        return rule.count > 0 and not any(report is not None and report.acknowledges for report in reports)
 
     def set_rule(self, rule: CommitRule) -> None:
         """Make commits wait as the rule says. MariaDB itself knows only whether to wait for one replica or for none."""

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
-import signal
 import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Final
 
 from clussvc.plugin import masking
+from clussvc.resources.types.mariadb.replication.interruption import interrupt
 from clussvc.resources.types.mariadb.replication.progress import Progress
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.gtid import History
@@ -214,31 +211,17 @@ class Upstream:
             self._sql.query("SET GLOBAL TRANSACTION READ ONLY")
 
     def _stop_receiving(self) -> None:
-        """Stop the I/O thread at once.
-
-        A semi-synchronous one says goodbye to its primary over a new connection, and waits a second for one that is
-        dead. The server interrupts that thread with SIGUSR1, but only every two seconds. This sends it more often.
-        """
+        """Stop the I/O thread at once, also if the primary is silent."""
         thread = self._sql.value("SELECT tid FROM information_schema.processlist WHERE command = 'Slave_IO'")
         stopped = threading.Event()
-        if thread:
-            arguments = (self._server.process.pid, int(thread), stopped)
-            threading.Thread(target=_interrupt, args=arguments, name="mariadb interrupt", daemon=True).start()
+        arguments = (self._server.process.pid, int(thread or 0), self._server.layout.port, stopped)
+        interrupter = threading.Thread(target=interrupt, args=arguments, name="mariadb interrupt", daemon=True)
+        interrupter.start()
         try:
             self._sql.query("STOP SLAVE IO_THREAD")
         finally:
             stopped.set()
-
-
-def _interrupt(process: int, thread: int, stopped: threading.Event) -> None:
-    """Signal a thread until ``stopped``, provided that it belongs to the server and has a handler."""
-    with contextlib.suppress(OSError):
-        while not stopped.wait(0.003):
-            status = Path(f"/proc/{process}/task/{thread}/status").read_text(encoding="utf-8")
-            caught = int(status.partition("SigCgt:")[2].split()[0], 16)
-            if not caught >> (signal.SIGUSR1 - 1) & 1:
-                return
-            os.kill(thread, signal.SIGUSR1)  # Linux prefers the thread whose id is given.
+            interrupter.join()  # It must not hit the next connection.
 
 
 def _apply_error(status: Row) -> str:

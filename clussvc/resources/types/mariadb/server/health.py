@@ -12,7 +12,6 @@ from clussvc.plugin.paths import GuardedPath
 
 PROBE_INTERVAL_S: Final = 2.0
 STALL_TIMEOUT_S: Final = 20.0
-_SYSTEM_DATABASES: Final = ("mysql", "sys", "performance_schema")
 
 
 class WriteProbe:
@@ -44,13 +43,3 @@ class WriteProbe:
             with open(descriptor, "wb"):
                 os.pwrite(descriptor, b"\n", 0)
                 os.fdatasync(descriptor)
-
-
-def nontransactional_tables(data: GuardedPath) -> list[str]:
-    """Return the users' MyISAM and Aria tables, by the names of their files."""
-    files: list[GuardedPath] = []
-    for database in data.iterdir():
-        with contextlib.suppress(OSError):  # The server cannot use what a refused link leads to.
-            if database.name not in _SYSTEM_DATABASES and database.is_dir():
-                files += database.glob("*.M[YA]D")
-    return sorted(f"{path.parent.name}.{path.stem}" for path in files if not path.name.startswith("#sql"))

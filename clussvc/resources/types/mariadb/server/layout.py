@@ -145,7 +145,7 @@ class Layout:
         with contextlib.suppress(OSError):
             if not path.is_symlink() and path.read_bytes() == content:
                 return
-        draft = self.folder / "draft"
+        draft = self.folder / f"{path.name}.draft"
         draft.remove_tree()
         descriptor = draft.open_descriptor(os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, user=self.user)
         with open(descriptor, "wb") as file:

@@ -17,6 +17,7 @@ from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_stat
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.session import ADMIN, Session, SqlError
+from clussvc.resources.types.mariadb.server.variables import Variables
 
 CLONED_HISTORY: Final = "clussvc-history"
 """The file in a fresh clone that holds its history until the server has stored it."""
@@ -64,17 +65,23 @@ class Server:
         self.layout = layout
         """Replaced when the properties are reloaded."""
         self.id = _FIRST_SERVER_ID + secrets.randbelow((1 << 31) - _FIRST_SERVER_ID)
-        self.control = Session(layout.socket, self._password, owner=layout.user)
+        self.control = self.new_session()
         """For changes, which may have to wait."""
-        self.probe = Session(layout.socket, self._password, owner=layout.user)
+        self.probe = self.new_session()
         """For reports and health checks."""
         self.accounts = Accounts(self.control)
+        self.variables = Variables()
         self._options = settings.wanted(layout)
         self._static: set[str] = set()
         words = [layout.program("mariadbd"), f"--defaults-file={layout.config}", f"--server-id={self.id}"]
         words += [f"--init-file={layout.folder / 'start.sql'}", *(["--init-rpl-role=SLAVE"] if truncate else [])]
+        words.append("--plugin-load-add=metadata_lock_info")  # It shows which session holds a lock.
         self.process = resource.start_process(words, user=layout.user, essential=False)
         threading.Thread(target=self._await_exit, args=(on_exit,), name="mariadb exit", daemon=True).start()
+
+    def new_session(self) -> Session:
+        """Return a further session, which the caller closes."""
+        return Session(self.layout.socket, self._password, owner=self.layout.user)
 
     def _password(self) -> str:
         return self.layout.password(ADMIN)
@@ -123,11 +130,14 @@ class Server:
             # Adopted or restored data have no binary log. The position in their tables is that of another life.
             self.control.query("SET GLOBAL gtid_slave_pos = ''")
         self.accounts.repair(self.layout)
+        self.variables.record(self.control)
 
     def reconfigure(self, layout: Layout) -> list[str]:
         """Apply a new password and new settings. Return the settings that differ from those in effect."""
         old, new, self.layout = settings.wanted(self.layout), settings.wanted(layout), layout
-        self._static.update(settings.apply_changes(self.control, old, new))
+        changed = {name.removeprefix("loose_") for name, _ in old.items() ^ new.items()}
+        with self.variables.changing(self.control, changed):
+            self._static.update(settings.apply_changes(self.control, old, new))
         self.accounts.repair(layout)
         write_files(layout)
         return sorted(name for name in self._static if new.get(name) != self._options.get(name))

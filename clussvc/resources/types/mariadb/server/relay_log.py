@@ -56,7 +56,7 @@ def _transactions(data: GuardedPath) -> Iterator[tuple[Gtid, str, int]]:
     current: tuple[Gtid, str, int] | None = None
     is_standalone = False
     for path in sorted(data.glob("relaylog.[0-9]*"), key=lambda path: int(path.suffix[1:])):
-        for offset, kind, server, body in _events(path):
+        for offset, kind, server, body in read_events(path):
             if kind == _GTID and len(body) >= _GTID_BODY.size:
                 sequence, domain, flags = _GTID_BODY.unpack_from(body)
                 current = Gtid(domain, server, sequence), path.name, offset
@@ -72,11 +72,11 @@ def _ends_transaction(kind: int, body: bytes, *, is_standalone: bool) -> bool:
     return kind in (_XID, _XA_PREPARE)
 
 
-def _events(path: GuardedPath) -> Iterator[tuple[int, int, int, bytes]]:
+def read_events(path: GuardedPath, start: int = 0) -> Iterator[tuple[int, int, int, bytes]]:
     """Yield the offset, type, server id and first bytes of each event, up to one that a crash has cut off."""
     with path.open("rb") as file:
         size = os.fstat(file.fileno()).st_size
-        offset = len(_MAGIC) if file.read(len(_MAGIC)) == _MAGIC else size
+        offset = max(start, len(_MAGIC)) if file.read(len(_MAGIC)) == _MAGIC else size
         while offset + _HEADER.size <= size:
             file.seek(offset)
             kind, server, length = _HEADER.unpack(file.read(_HEADER.size))

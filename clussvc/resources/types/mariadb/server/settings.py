@@ -40,6 +40,10 @@ DEFAULTS: Final[Mapping[str, str]] = {
     "max_binlog_size": "128M",
     "slave_net_timeout": "10",
     "max_connect_errors": "4294967295",
+    # In row format, triggers and functions cannot make the replicas differ, so they need not require SUPER.
+    "log_bin_trust_function_creators": "ON",
+    # From 11.4 on, binary logs would otherwise never expire on a server without replicas of its own.
+    "loose_slave_connections_needed_for_purge": "0",
 }
 """Settings may override these."""
 FIXED_AT_CREATION: Final = ("innodb_page_size", "innodb_data_file_path", "lower_case_table_names")
@@ -144,6 +148,8 @@ def wanted(layout: Layout) -> dict[str, str]:
     defaults = dict(DEFAULTS)
     if "expire_logs_days" in chosen:
         del defaults["binlog_expire_logs_seconds"]
+    if "slave_connections_needed_for_purge" in chosen:
+        del defaults["loose_slave_connections_needed_for_purge"]
     if "collation_server" in chosen:
         defaults["character_set_server"] = chosen["collation_server"].partition("_")[0]
     return defaults | chosen
@@ -179,6 +185,7 @@ def check_with_server(layout: Layout, trial: Trial) -> list[str]:
     if done.status == 127:
         return []  # ``ready`` reports the missing program.
     lines = [re.sub(r"^[\d: -]+\[\w+\] ", "", line) for line in done.output.splitlines() if "[Note]" not in line]
+    lines = [line for line in lines if "loose_slave_connections_needed_for_purge" not in line]
     doubts = [line for line in lines if re.search(r"^option '|wasn't recognized|unique option prefix", line)]
     if done.status:
         doubts += [line for line in lines if re.search("unknown|invalid|error|ambiguous", line, re.IGNORECASE)] or lines

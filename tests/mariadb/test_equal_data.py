@@ -1,0 +1,83 @@
+"""Servers whose data are in doubt, and a primary that cannot commit, in a cluster."""
+
+import signal
+import subprocess
+
+from tests.mariadb.support import FOLDER, NEEDS_MARIADB
+from tests.waiting import wait_until
+
+pytestmark = NEEDS_MARIADB
+
+
+def client(node, statements):
+    words = node.enter("mariadb", "--no-defaults", "-S", f"{FOLDER}/run/mariadb.sock", "-e", statements)
+    return subprocess.Popen(words, stderr=subprocess.DEVNULL)
+
+
+def wait_for_clone(database, node):
+    wait_until(lambda: database.kept(node), f"{node.name} is cloned", limit_s=60)
+    database.remove_kept(node)
+
+
+def test_a_primary_that_crashes_in_xa_commit_gets_that_commit(database):
+    primary, *_ = database.settle()
+    for n in (1, 2):
+        database.sql(primary, f"XA START '{n}'; INSERT INTO shop.numbers VALUES ({n}); XA END '{n}'; XA PREPARE '{n}'")
+    rules = "table inet acks { chain input { type filter hook input priority 0; tcp dport 3306 drop; }; }"
+    assert not primary.run("nft", rules).returncode
+    with client(primary, "XA COMMIT '1'"):
+        wait_until(lambda: "semi-sync" in database.sql(primary, "SHOW PROCESSLIST"), "the commit waits")
+        database.signal_server(primary, signal.SIGKILL)
+    primary.run("nft", "delete table inet acks")
+
+    wait_for_clone(database, primary)
+    nodes = database.settle()
+    database.run_sql(nodes[0], "XA COMMIT '1'")  # As a transaction manager does, in case it has not arrived.
+    database.move(primary)
+    database.sql(primary, "XA COMMIT '2'")
+    for node in nodes:
+        database.wait_for_result(node, "SELECT n FROM shop.numbers; XA RECOVER", "1\n2")
+
+
+def test_a_primary_that_cannot_commit_is_repaired_or_reported(database):
+    primary, *_ = database.settle()
+    database.wait_for_text(": ok", "status")
+    database.sql(primary, "SET GLOBAL read_only = 1, event_scheduler = ON")
+    database.wait_for_result(primary, "SELECT @@read_only", "0")
+    database.wait_for_text("event_scheduler=ON", "status")
+    database.sql(primary, "SET GLOBAL event_scheduler = OFF")
+    with client(primary, "FLUSH TABLES WITH READ LOCK; DO SLEEP(600)") as holder:
+        try:
+            database.wait_for_text("DB cannot commit", "status")
+            database.wait_for_text("root@localhost", "validate")
+        finally:
+            session = database.sql(primary, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SL%'")
+            database.run_sql(primary, f"KILL {session}")
+            holder.kill()
+    database.wait_for_text(": ok", "status")
+
+
+def test_all_replicas_are_cloned_after_a_crash_although_strict_mode_blocks_commits(database):
+    primary, *replicas = database.settle()
+    database.command("replica", "durability", "DB", "--strict", "--force")
+    database.sql(primary, "CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
+    for node in replicas:
+        database.wait_for_result(node, "SELECT COUNT(*) FROM shop.old", "0")
+    with database.writing():
+        for node in replicas:
+            database.signal_server(node, signal.SIGKILL)
+        for node in replicas:
+            wait_for_clone(database, node)
+    database.sql(primary, "DROP TABLE shop.old")
+    database.command("replica", "durability", "DB", "--no-strict", "--force")
+
+
+def test_a_replica_is_reported_if_it_lost_the_rows_of_a_converted_memory_table(database):
+    primary, _, spare = database.settle()
+    database.sql(primary, "CREATE TABLE shop.cache ENGINE = MEMORY SELECT 1 AS n")
+    database.wait_for_text("shop.cache", "status")
+    database.command("resource", "restart", "DB Replica", "--node", spare.name, "--timeout", "60")
+    database.sql(primary, "ALTER TABLE shop.cache ENGINE = InnoDB")
+    database.wait_for_text("may lack rows", "status")
+    database.command("replica", "rebuild", "DB", spare.name, "--force")
+    database.wait_for_result(spare, "SELECT n FROM shop.cache", "1")
