@@ -82,6 +82,7 @@ nav:
           - postgresql/durability.md
           - postgresql/backups.md
           - operations/postgresql-restore.md
+          - operations/restore-tests.md
           - postgresql/monitoring.md
           - postgresql/pgbouncer.md
           - postgresql/slots.md

@@ -53,6 +53,10 @@ are pure, and nothing in the service imports its commands."""
 FEATURES = {
     "clussvc.deployment": {"rules": (CORE, "operations"), "arguments": (CORE, "api"), "results": (CORE, "api")},
     "clussvc.patching": {"results": (CORE, "api"), "rules": (CORE, "groups"), "node": (SERVICE, "service")},
+    "clussvc.replication.restore_tests": {
+        "scheduler": (SERVICE, "service"),
+        **dict.fromkeys(("contract", "scratch"), (ADAPTER, "resources")),
+    },
     "clussvc.replication": {
         "rules": (CORE, "resource_manager"),
         **dict.fromkeys(("sdk", "replica_type", "jobs"), (ADAPTER, "resources")),
@@ -207,10 +211,16 @@ def is_within(module: str, *packages: str) -> bool:
     return any(f"{module}.".startswith(f"{package}.") for package in packages)
 
 
+def feature_of(module: str) -> str:
+    return max((feature for feature in FEATURES if is_within(module, feature)), key=len)
+
+
 def part_of(module: str) -> str:
     """Return the name below the package of a resource type, a feature or ``clussvc.plugin``, such as ``commands``."""
     names = module.split(".")
-    if is_within(module, "clussvc.plugin", *FEATURES):
+    if is_within(module, *FEATURES):
+        return module.removeprefix(feature_of(module)).lstrip(".").partition(".")[0]
+    if is_within(module, "clussvc.plugin"):
         return "".join(names[2:3])
     return names[4] if is_within(module, "clussvc.resources.types") and len(names) > 4 else ""
 
@@ -224,7 +234,7 @@ def component(module: str) -> tuple[int, str]:
     if part_of(module) in PARTS_OF_A_TYPE:
         return PARTS_OF_A_TYPE[part_of(module)]
     if is_within(module, *FEATURES):
-        return FEATURES[".".join(module.split(".")[:2])][part_of(module)]
+        return FEATURES[feature_of(module)][part_of(module)]
     matches = [name for name in COMPONENTS if is_within(module, name)]
     assert matches, f"{module} is in no layer: add its package to LAYERS, or do not import it from the product"
     return COMPONENTS[max(matches, key=len)]

@@ -75,6 +75,8 @@ GROUPS: Final = {
     "replication-degraded no-sync-replica": "Some replicas are not in sync, or none is.",
     "replica-out-of-sync replica-not-streaming": "One replica is not in sync, or receives nothing from the primary.",
     "commits-blocked": "The primary waits for a synchronous replica.",
+    "restore-test-failed": "The newest backup could not be restored, or the restored data failed a check.",
+    "restore-test-skipped": "The last restore test could not run, for example for lack of space.",
     "type-unusable": "A resource type is missing, broken or of another version on a node.",
     "plugin-broken": (
         "The manifest, a template or a module of a plug-in is broken on the node that answers, or its command word is "

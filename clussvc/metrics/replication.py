@@ -9,6 +9,7 @@ from prometheus_client.core import Metric
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.replication import PRIMARY
 from clussvc.metrics.builder import FamilyBuilder
+from clussvc.replication.restore_tests.exporter import restore_test_families
 
 
 def replication_families(found: Assessment, *, known: bool) -> Iterator[Metric]:
@@ -45,3 +46,4 @@ def replication_families(found: Assessment, *, known: bool) -> Iterator[Metric]:
     wanted = [(*labels, each.wanted_in_sync if each.primary.persistent_state else 0) for labels, each, _ in counted]
     text = "Replicas besides the primary that should be in sync; 0 while the primary is set to offline."
     yield build.gauge("sync_replicas_wanted", text, "group resource", wanted)
+    yield from restore_test_families(found)

@@ -3,6 +3,8 @@
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.replication.replica_type import RebuildableType, ReplicaType
+from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
+from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, default_restore_tests
 from clussvc.replication.rules.durability import CommitRule, SyncSet
 from clussvc.replication.rules.modes import MODE_PROPERTIES, NODE_PROPERTIES
 from clussvc.replication.rules.replica_lag import Observation, ReplicaConnection
@@ -15,6 +17,7 @@ from clussvc.resources.types.leadership import Leadership, Promotion
 __all__ = [
     "MODE_PROPERTIES",
     "NODE_PROPERTIES",
+    "RESTORE_TEST_PROPERTIES",
     "CommitRule",
     "Copies",
     "Demotion",
@@ -28,13 +31,18 @@ __all__ = [
     "ReplicaConnection",
     "ReplicaStatus",
     "ReplicaType",
+    "RestoreTest",
+    "RestoreTestable",
+    "Restored",
     "SyncSet",
     "SyncSetKeeper",
+    "default_restore_tests",
     "delete_kept",
     "is_in_sync",
     "list_kept",
     "new_label",
     "recorded_set",
     "require_current_data",
+    "restore_test_problems",
     "set_aside",
 ]

@@ -7,6 +7,8 @@ from typing import Any
 
 from clussvc.model.errors import ClusterError
 from clussvc.replication.replica_type import RebuildableType
+from clussvc.replication.restore_tests import scratch
+from clussvc.replication.restore_tests.contract import RestoreTestable
 from clussvc.resources.sdk.jobs import Job, job
 from clussvc.resources.types.catalogue import TypeCatalogue
 
@@ -40,3 +42,30 @@ def set_aside(context: Job, label: str) -> None:
 def discard(context: Job, label: str) -> None:
     """Delete kept data."""
     _type_of(context).delete_kept_data(context.values, label)
+
+
+def _testable_type_of(context: Job) -> type[RestoreTestable]:
+    kind = TypeCatalogue().find(context.type)
+    if not issubclass(kind, RestoreTestable):
+        raise ClusterError("not-supported", f"the type {context.type} has no restore tests")
+    return kind
+
+
+@job()
+def inspect_archived(context: Job) -> Any:
+    """Return how far the local primary has archived."""
+    return _testable_type_of(context).archived_position(context)
+
+
+@job(exclusive=True, limit_s=0, context=scratch.ScratchJob)
+def test_restore(context: scratch.ScratchJob, archived: Any) -> dict[str, Any]:
+    """Run a restore test."""
+    kind = _testable_type_of(context)
+    scratch.lower_priority()
+    return asdict(scratch.run_test(kind, context, archived))
+
+
+@job(exclusive=True, context=scratch.ScratchJob)
+def remove_scratch(context: scratch.ScratchJob) -> None:
+    """Remove what an interrupted restore test has left."""
+    scratch.remove_scratch(_testable_type_of(context), context)

@@ -46,3 +46,8 @@ def describe(group: str) -> ReplicaParts:
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild")
 def rebuild(group: str, node: str) -> "OperationRow":
     """Set the data of one replica aside, and wait until it has copied the primary."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".restore_tests.operations")
+def test_restore(group: str, node: str | None = None) -> "OperationRow":  # noqa: PT028 -- a request
+    """Restore the newest backup into a scratch directory on a standby or on ``node``, check it, and remove it."""

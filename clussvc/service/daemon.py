@@ -101,6 +101,7 @@ from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.disk.messages import Diverged
 from clussvc.quorum.witness import QueryWitness
+from clussvc.replication.restore_tests.scheduler import RestoreTestScheduler
 from clussvc.service.admin_backend import AdminBackend, Components
 from clussvc.service.agents.server import AgentServer
 from clussvc.service.connections.worker import ConnectionResetter
@@ -569,6 +570,7 @@ class ClusterService(Runtime):
         self._audit = AuditTrail(self._backend, self._clock, record_to_log)
         self._operations = OperationWorker(self._backend)
         self._patch_scheduler = PatchScheduler(self._backend)
+        self._restore_tests = RestoreTestScheduler(self._backend)
 
     def _answer_patch(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
         from clussvc.patching.node.jobs import answer_patch
@@ -650,6 +652,7 @@ class ClusterService(Runtime):
             self._connections.update_config(config)
             self._operations.update_config(config)
             self._patch_scheduler.update_config(config)
+            self._restore_tests.update_config(config)
             self._admin.update_config(config)
             self._console.update_config(config)
             self._console.sessions.on_config(config)
@@ -716,6 +719,7 @@ class ClusterService(Runtime):
         self._sampler.stop()
         self._operations.stop()
         self._patch_scheduler.stop()
+        self._restore_tests.stop()
         self._admin.stop()
         self._metrics.stop()
         self._console.stop()
@@ -945,6 +949,7 @@ class ClusterService(Runtime):
         self._audit.update_config(config)
         self._operations.update_config(config)
         self._patch_scheduler.update_config(config)
+        self._restore_tests.update_config(config)
 
     def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
         super()._handle_applied(event)

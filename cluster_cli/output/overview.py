@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from clussvc.model.user_input import units
 from clussvc.model.user_input.text import width
-from cluster_cli.output import databases, tables, terminal
+from cluster_cli.output import databases, restore_tests, tables, terminal
 from cluster_cli.output.terminal import Paint, cell, shortened
 
 Data = Mapping[str, Any]
@@ -165,6 +165,8 @@ def _replication(health: Data, paint: Paint, columns: int | None, lines: int) ->
     """Return a line for each group of replicas."""
     described = ((cell(group["name"]), replication_of(group)) for group in health["groups"])
     found = [f"Replication in {name}: {text}" for name, text in described if text]
+    tested = (group for group in health["groups"] if "restore_test" in group and not group["parallel"])
+    found += [f"Restore test of {cell(group['name'])}: {cell(restore_tests.describe(group))}" for group in tested]
     whole = [line for each in found for line in _wrapped(each, columns, 3)]
     if len(whole) <= lines:
         return whole

@@ -175,6 +175,8 @@ def _server_problems(
     """Return the errors that the server's own configuration checker finds, with secrets redacted."""
     if resource.group not in config.groups:
         return ()
+    if names and all(name.startswith("State.") for name in names):
+        return ()  # No server reads these records, and storing one must not depend on a checker.
     desired = with_resources(config, [resource])
     given = filter(None, map(type_of(config, resource).property_named, names))
     if has_capability(config, resource, Capability.CHECKED_PER_NODE) or any(known.per_node for known in given):

@@ -70,6 +70,27 @@ class DatabaseStatus(TypedDict):
     nodes: list[DatabaseServer]
 
 
+class RestoreTestResult(TypedDict):
+    outcome: str
+    started_s: int
+    node: str
+    duration_ms: int
+    backup: str
+    reached_s: int
+    reason: str
+    retries: bool
+
+
+class RestoreTestStatus(TypedDict):
+    schedule: str
+    passed: RestoreTestResult | None
+    """The last test that passed."""
+    failed: RestoreTestResult | None
+    """The last test that failed, until one passes."""
+    skipped: RestoreTestResult | None
+    """The last test, if it was skipped."""
+
+
 class _Observed(TypedDict):
     name: str
     node: str
@@ -111,6 +132,7 @@ class GroupHealth(_Managed):
     replica_group: str
     instances: list[InstanceHealth]
     nodes_without_replica: list[str]
+    restore_test: NotRequired[RestoreTestStatus]
     database: NotRequired[DatabaseStatus]
 
 

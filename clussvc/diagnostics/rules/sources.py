@@ -24,6 +24,7 @@ from clussvc.diagnostics.rules import (
 from clussvc.diagnostics.snapshot import Rule, Snapshot
 from clussvc.model.problems import Problem
 from clussvc.patching import report as patching
+from clussvc.replication.restore_tests.report import unproven_backups
 
 RULES: Final[tuple[Rule, ...]] = (
     node_problems.quorum_problems,
@@ -47,6 +48,7 @@ RULES: Final[tuple[Rule, ...]] = (
     node_problems.network_problems,
     type_problems.reported_problems,
     replication.replication_problems,
+    unproven_backups,
     load_balancing.farm_problems,
     constraint_problems.constraint_problems,
     constraint_problems.ineffective_constraints,

@@ -34,6 +34,7 @@ from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
 from clussvc.operations.rows import operation_row
 from clussvc.patching.report import next_window, open_window
+from clussvc.replication.restore_tests.report import restore_test_status
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resource_manager.paths.implied import (
@@ -160,6 +161,9 @@ def group_row(found: Assessment, group: Group) -> GroupHealth:
     }
     if database := _database(found, group):
         row["database"] = database
+    tests = next((restore_test_status(service) for service in found.replications if service.has(group)), None)
+    if tests:
+        row["restore_test"] = tests
     return row
 
 

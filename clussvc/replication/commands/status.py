@@ -11,7 +11,7 @@ from clussvc.model.resources.durability import Durability
 from clussvc.replication.commands.replicas import Replicas
 from cluster_cli.commands.declaration import argument, flag, query
 from cluster_cli.commands.kinds import GROUP
-from cluster_cli.output import databases, overview, tables, terminal
+from cluster_cli.output import databases, overview, restore_tests, tables, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_UNHEALTHY, Session
 
@@ -35,12 +35,15 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("State", overview.state_of(own)),
         ("Address", own["addresses"]),
         ("Durability", durability or ("not managed by the cluster" if replicas.term else "no primary yet")),
+        ("Restore test", restore_tests.describe(own)),
     ]
     lines = [*tables.facts(facts, session.paint), ""]
     lines += terminal.table(_HEADINGS, [_row(node, has_sync_set) for node in replicas.nodes], session.paint)
     lines += overview.problem_section(problems, time.time_ns() // 1_000_000, session.paint)
     data: dict[str, object] = {"group": replicas.group, "replica_group": replicas.replica_group, "health": health}
     data |= {"durability": durability, "nodes": replicas.nodes, "problems": problems}
+    if "restore_test" in own:
+        data["restore_test"] = own["restore_test"]
     return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)
 
 

@@ -60,7 +60,7 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "PgBouncer Control": ("postgresql.pgbouncer.control:PgBouncerControl", 1),
     "Physical Disk": ("disk.physical_disk:PhysicalDisk", 2),
     "PostgreSQL": ("postgresql.shared_disk:PostgreSQL", 4),
-    "PostgreSQL Copy": ("postgresql.replica:PostgreSQLReplica", 5),
+    "PostgreSQL Copy": ("postgresql.replica:PostgreSQLReplica", 6),
     "PostgreSQL Leader": ("postgresql.primary:PostgreSQLPrimary", 4),
     "PostgreSQL Reader": ("postgresql.reader:PostgreSQLReader", 3),
     "Print Spooler": ("printing.print_spooler:PrintSpooler", 2),

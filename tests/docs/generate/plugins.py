@@ -14,7 +14,7 @@ from types import ModuleType
 
 from clussvc.model.resources import traits
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.plugin.replication import RebuildableType, ReplicaType
+from clussvc.plugin.replication import RebuildableType, ReplicaType, RestoreTestable
 from clussvc.plugin.types import Capability, PropertyInfo, Resource, ResourceType
 from clussvc.resources.types.script.generic_script import ScriptResource
 from tests.docs.generate.markdown import code, section
@@ -40,7 +40,7 @@ _ON_OTHER_PAGES = {
     "Resource": "../reference/writing-resources.md#the-resource-object",
     "ResourceType": "../reference/writing-resources.md#resource-types",
     **dict.fromkeys(("Capability", "PropertyInfo", "ResourceTypeInfo"), "declarations.md"),
-    **dict.fromkeys(("RebuildableType", "ReplicaType"), "replication.md"),
+    **dict.fromkeys(("RebuildableType", "ReplicaType", "RestoreTestable"), "replication.md"),
     **dict.fromkeys(("DeclarationContract", "ResourceContract"), "testing.md"),
 }
 
@@ -171,6 +171,7 @@ PARTS = {
     "resource object": _resource_object,
     "declaration fields": _declaration_fields,
     "synchronous replication methods": functools.partial(members, ReplicaType, _REPLICA_MEMBERS),
+    "restore test methods": functools.partial(members, RestoreTestable),
     "rebuilding methods": functools.partial(members, RebuildableType),
     "plug-in exports": _exports,
 }

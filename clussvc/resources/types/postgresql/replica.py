@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
@@ -27,7 +27,8 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.replication.replica_type import RebuildableType
+from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
+from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES
 from clussvc.replication.sdk.kept_data import KeptData
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
@@ -78,6 +79,9 @@ from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, log_f
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker
 
+if TYPE_CHECKING:
+    from clussvc.resources.sdk.jobs import Job
+
 WORKERS: Final[tuple[type[Worker], ...]] = (
     DurabilityWorker,
     SlotWorker,
@@ -93,7 +97,7 @@ NO_DATA_WARNING_S: Final = 10.0
 """How long a replica without data waits for a primary before it names its empty directory in a warning."""
 
 
-class PostgreSQLReplica(RebuildableType):
+class PostgreSQLReplica(RestoreTestable):
     """One replica of a PostgreSQL database."""
 
     claimed: ClassVar = {"Folder": "directory", "WalFolder": "directory"}
@@ -179,9 +183,10 @@ class PostgreSQLReplica(RebuildableType):
             PropertyInfo(name="State.Restore", kind="S", doc="The progress of a restore. Set automatically."),
             PropertyInfo(name="State.Upgrade", kind="S", doc="The progress of a major upgrade. Set automatically."),
             *(each for worker in WORKERS for each in worker.properties),
+            *RESTORE_TEST_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
-        version=5,
+        version=6,
         capabilities=(Capability.NEEDS_PEERS,),
         reloadable=True,
     )
@@ -215,6 +220,7 @@ class PostgreSQLReplica(RebuildableType):
         directory = str(values.get("Folder") or "")
         problems = [*check_absolute(values, "ProgramFolder", "Folder", "LogFile"), *settings_problems(values)]
         problems += [each for worker in WORKERS for each in worker.check(values)]
+        problems += restore_test_problems(values)
         return problems + data.property_problems({**values, "DataFolder": directory, "StopMode": "fast"})
 
     @classmethod
@@ -289,6 +295,20 @@ class PostgreSQLReplica(RebuildableType):
                 "data-needed", f"a restore or an upgrade may need {label}. Use 'cluster postgresql discard'"
             )
         kept_sets.discard_unused(ReplicaLayout.of(values), label)
+
+    @classmethod
+    def archived_position(cls, job: Job) -> Any:
+        """Return the end of the archived WAL."""
+        from clussvc.resources.types.postgresql.backup import restore_test  # Monitors never need it.
+
+        return restore_test.archived_position(job)
+
+    @classmethod
+    def test_restore(cls, test: RestoreTest) -> Restored:
+        """Restore with pgBackRest, read all tables, and verify the page checksums."""
+        from clussvc.resources.types.postgresql.backup import restore_test
+
+        return restore_test.restore_and_check(test)
 
     def online(self) -> None:
         """Get data if there are none, start the server as a standby, and wait until it answers."""

@@ -11,7 +11,7 @@ import re
 import signal
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -24,6 +24,7 @@ from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import STOP_TARGETS, conf_text
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, offset_of
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 
@@ -39,6 +40,7 @@ ISOLATED: Final = {
     **dict.fromkeys(("hot_standby", "fsync"), "on"),
     "recovery_target_action": "pause",
     "wal_retrieve_retry_interval": "1h",
+    "max_standby_archive_delay": "-1",
     "shared_buffers": "256MB",
     "lc_messages": "C",
     "log_destination": "stderr",
@@ -51,13 +53,24 @@ select pg_last_wal_replay_lsn() - '0/0', pg_last_wal_replay_lsn(), pg_size_bytes
 """
 HALF_DROPPED: Final = "select datname from pg_database where datconnlimit = -2"
 _LOW_LIMIT: Final = re.compile(r"(max_\w+) = \d+ is a lower setting than on the primary .* value was (\d+)")
+_INVALID_RECORD: Final = re.compile(
+    r"LOG: +((?:incorrect resource manager|invalid (?:magic|record|resource|contrecord|info)|record with inc).*)"
+)
+Examine = Callable[[ReplicaLayout], None]
+"""Queries the server at the end of its replay."""
 _NEW_TABLESPACE: Final = re.compile(r"WAL redo at (\w+/\w+) for Tablespace/CREATE")
 
 
 class RecoveryServer:
     """One recovery. After ``run``, the attributes describe where it has ended."""
 
-    def __init__(self, context: Job, repository: Repository, data: GuardedPath, programs: Path) -> None:
+    def __init__(
+        self, context: Job, repository: Repository, data: GuardedPath, programs: Path, examine: Examine | None = None
+    ) -> None:
+        self._examine = examine
+        self._examiner: threading.Thread | None = None
+        self.examination_error: Exception | None = None
+        self.invalid_record = ""
         self._context, self._repository, self._data, self._programs = context, repository, data, programs
         self._private = replace(context.layout, directory=GuardedPath(str(repository.values["Folder"])))
         self._limits: dict[str, str] = {}
@@ -111,6 +124,8 @@ class RecoveryServer:
         done = self._context.run([self._programs / "postgres", "-D", self._data, *arguments], on_line=self._on_line)
         if self._timer is not None:
             self._timer.cancel()
+        if self._examiner is not None:
+            self._examiner.join()
         if done.status:
             self.offset = 0
         return done.output
@@ -126,14 +141,18 @@ class RecoveryServer:
 
     def _follow(self, line: str) -> None:
         if found := re.search(r'restored log file "(\w{24})"', line):
-            self.archive_error = ""
+            self.archive_error = self.invalid_record = ""
             self._context.progress(f"replaying the WAL segment {found[1]}")
             require_reserve(self._data)
         elif "ERROR: [" in line:
             self.archive_error = pgbackrest.failure_reason(line)
+        elif self.archive_error.endswith(":") and line.lstrip().startswith("repo1:"):
+            self.archive_error += f" {pgbackrest.failure_reason(line)}"
         elif found := _LOW_LIMIT.search(line):
             self._limits[found[1]] = found[2]
             self._stop()
+        elif found := _INVALID_RECORD.search(line):
+            self.invalid_record = found[1]
         elif "selected new timeline ID" in line:
             raise ClusterError(NOT_REACHED, "the server cannot pause at the target. Choose an earlier --backup")
         self._consistent |= "consistent recovery state reached" in line
@@ -148,7 +167,25 @@ class RecoveryServer:
                 ((offset, self.lsn, size, self.last_commit),) = session.query(POSITION)
                 self.half_dropped = [name for (name,) in session.query(HALF_DROPPED)]
             self.offset, self.segment_bytes = int(offset), int(size)
+            self._finish()
+
+    def _finish(self) -> None:
+        if self._examine is None:
             self._stop()
+            return
+        assert self._timer is not None
+        self._timer.cancel()
+        self._stopping = True
+        # This thread must go on reading the log, or the server would block.
+        self._examiner = threading.Thread(target=self._examine_and_stop, args=(self._examine,), daemon=True)
+        self._examiner.start()
+
+    def _examine_and_stop(self, examine: Examine) -> None:
+        try:
+            examine(self._private)
+        except Exception as error:  # noqa: BLE001 -- the caller raises it
+            self.examination_error = error
+        self._stop()
 
     def _stop(self) -> None:
         self._stopping = True

@@ -18,6 +18,7 @@ from clussvc.resources.types.postgresql.backup.recovery_plan import RecoveryPlan
 from clussvc.resources.types.postgresql.backup.recovery_server import (
     NOT_REACHED,
     RESERVE_BYTES,
+    Examine,
     RecoveryServer,
     require_reserve,
     stop_leftover_server,
@@ -34,7 +35,10 @@ from clussvc.resources.types.postgresql.server.timelines import history_name, se
 class Staging:
     """One restore on this node. ``is_copy`` means that the backup is not from the group's own repository."""
 
-    def __init__(self, context: Job, repository: Repository, plan: RecoveryPlan, *, is_copy: bool) -> None:
+    def __init__(
+        self, context: Job, repository: Repository, plan: RecoveryPlan, *, is_copy: bool, examine: Examine | None = None
+    ) -> None:
+        self._examine = examine
         self._context, self._repository, self._plan, self._is_copy = context, repository, plan, is_copy
         self._layout = context.layout
         self._data = data_sets.directory_of(self._layout, STAGED)
@@ -121,21 +125,24 @@ class Staging:
         kept_data.write_record(layout, STAGED, {"request": self._request, "backup": backup, "timeline": plan.timeline})
         kept_data.set_recovery(layout, self._data, {})
         self._context.progress("starting the recovery")
-        last = self._last_segment() if plan.target.kind == "latest" else ""
+        last = self.last_segment() if plan.target.kind == "latest" else ""
         own = layout.data / "postgresql.conf"
-        server = RecoveryServer(self._context, self._repository, self._data, self._programs)
+        server = RecoveryServer(self._context, self._repository, self._data, self._programs, self._examine)
         server.run(
             own if own.exists() and not self._is_copy else self._data / own.name,
             plan.target.settings() | {"recovery_target_timeline": str(plan.timeline)},
         )
         self._require_target(server, last)
+        if server.examination_error is not None:
+            raise server.examination_error
         timeline = plan.timeline_at(server.offset)
         self._keep_only(timeline)
         self._remove_dropped_tablespaces()
         kept_data.set_recovery(layout, self._data, plan.target.settings() | {"recovery_target_timeline": str(timeline)})
         return {"backup": backup, "timeline": timeline, "lsn": server.lsn, "last_commit": server.last_commit}
 
-    def _last_segment(self) -> str:
+    def last_segment(self) -> str:
+        """Return the newest archived segment on the way to the plan's timeline, or an empty string."""
         timelines = self._plan.timeline, *sorted(self._plan.history.ancestors, reverse=True)
         return next(
             filter(None, (self._repository.last_segment(self._plan.archive, each)[0] for each in timelines)), ""
@@ -164,6 +171,10 @@ class Staging:
                 problem = f"the archive has a gap at {end}, and continues up to {last}"
                 remedy = "Start the former primary so that it archives its WAL, or choose a target before the gap"
                 raise ClusterError(NOT_REACHED, f"{problem}. {remedy}")
+            ends_early = not fork and server.offset < segment_start(last, size) + size
+            if self._examine is not None and server.invalid_record and ends_early:
+                problem = f"the archived segment {last} is damaged: {server.invalid_record}"
+                raise ClusterError(NOT_REACHED, f"{problem}. A restore can only reach a target before {server.lsn}")
 
     def _keep_only(self, timeline: int) -> None:
         """Leave the WAL of later timelines out, so that the promotion forks from the timeline of the target."""

@@ -9,6 +9,7 @@ from clussvc.model.user_input import units
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import UNREACHABLE
 from clussvc.replication.operations.replica_set import failure
+from clussvc.replication.restore_tests.values import RECORD, SCHEDULE
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands import procedure
 from clussvc.resources.types.postgresql.commands.database import Database
@@ -52,7 +53,7 @@ def setup_backups(session: Session, group: str, off: bool, **given: Any) -> Scre
 def _turn_off(database: Database) -> Screen:
     present = database.properties()
     # The options and secrets stay, because they may hold the only copy of the repository's encryption key.
-    names = [name for name in ("BackupStanza", *HOOKS.values()) if present.get(name)]
+    names = [name for name in ("BackupStanza", *HOOKS.values(), SCHEDULE, RECORD) if present.get(name)]
     text = f"{database.group} has no backups configured."
     if names:
         text = f"{database.group} would no longer be archived or backed up, so later commits could not be restored."

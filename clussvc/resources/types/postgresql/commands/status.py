@@ -10,7 +10,7 @@ from cluster_cli.commands.declaration import argument, flag, query
 from cluster_cli.commands.kinds import (
     GROUP,
 )
-from cluster_cli.output import databases, overview, tables, terminal
+from cluster_cli.output import databases, overview, restore_tests, tables, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_UNHEALTHY, Session
 
@@ -39,11 +39,14 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("Last backup", databases.last_backup(database) or "not set up"),
         ("Last full backup", databases.age(database, "last_full_backup_s")),
         ("Archive backlog", databases.backlog(database)),
+        ("Restore test", restore_tests.describe(own)),
     ]
     lines = [*tables.facts(facts, session.paint), ""]
     lines += terminal.table(_HEADINGS, [_row(each) for each in database["nodes"]], session.paint)
     lines += overview.problem_section(problems, database["at_ms"], session.paint)
     data = {**database, "health": health, "addresses": own["addresses"], "readers": readers, "problems": problems}
+    if "restore_test" in own:
+        data["restore_test"] = own["restore_test"]
     return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)
 
 

@@ -12,6 +12,7 @@ from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
 from clussvc.operations.waits import wait_for
 from clussvc.replication.operations.replica_set import failure, require
+from clussvc.replication.restore_tests.values import RECORD, SCHEDULE, default_restore_tests
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import groups, repository
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
@@ -112,6 +113,10 @@ def store_settings(run: Run, _: None) -> None:
     database = database_of(run)
     present = database.properties()
     changes = _changes(database.group, present, run.arguments)
+    if not {**present, **changes}.get("BackupStanza"):
+        changes |= dict.fromkeys((SCHEDULE, RECORD))
+    elif not present.get("BackupStanza"):
+        changes |= default_restore_tests(present, database.parts.get("level", 0))
     values = {name: value for name, value in changes.items() if value is not None or present.get(name)}
     if not run.state.get("stored"):
         replicas = [node["name"] for node in database.nodes if node["role"] == "replica" and node["in_sync"]]
