@@ -4,6 +4,7 @@ import signal
 import subprocess
 
 from tests.mariadb.support import FOLDER, NEEDS_MARIADB
+from tests.mariadb.test_operation import replica_group
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB
@@ -72,8 +73,31 @@ def test_all_replicas_are_cloned_after_a_crash_although_strict_mode_blocks_commi
     database.command("replica", "durability", "DB", "--no-strict", "--force")
 
 
+def test_the_replicas_are_cloned_if_a_primary_in_doubt_continues(database):
+    primary, *replicas = database.settle()
+    groups = [replica_group(database, node) for node in replicas]
+    database.sql(primary, "CREATE TABLE shop.ahead (n INT) ENGINE = MyISAM")
+    for group in groups:
+        database.command("group", "stop", group, "--timeout", "60")
+    wait_until(lambda: database.state()["in_step"] == [primary.name], "the primary is alone")
+    database.sql(primary, "SET sql_log_bin = 0; INSERT INTO shop.ahead VALUES (1); FLUSH TABLES")
+    database.signal_server(primary, signal.SIGKILL)
+    database.wait_for_text("will be cloned", "events")
+    for group in groups:
+        database.command("group", "start", group, "--timeout", "60")
+    for node in replicas:
+        wait_for_clone(database, node)
+        database.wait_for_result(node, "SELECT n FROM shop.ahead", "1")
+    database.sql(primary, "DROP TABLE shop.ahead")
+
+    database.move(database.settle()[1])
+    database.wait_for_text(": ok", "status")
+    assert not any(database.kept(node) for node in database.settle())
+
+
 def test_a_replica_is_reported_if_it_lost_the_rows_of_a_converted_memory_table(database):
     primary, _, spare = database.settle()
+    database.wait_for_text(": ok", "status")
     database.sql(primary, "CREATE TABLE shop.cache ENGINE = MEMORY SELECT 1 AS n")
     database.wait_for_text("shop.cache", "status")
     database.command("resource", "restart", "DB Replica", "--node", spare.name, "--timeout", "60")

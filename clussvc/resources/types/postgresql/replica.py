@@ -49,6 +49,7 @@ from clussvc.resources.types.postgresql.config.roles import RoleWorker
 from clussvc.resources.types.postgresql.config.settings import settings_problems
 from clussvc.resources.types.postgresql.config.tls import TlsWorker
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
+from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWorker
 from clussvc.resources.types.postgresql.replication.clone import CloneWorker
 from clussvc.resources.types.postgresql.replication.durability import DurabilityWorker
 from clussvc.resources.types.postgresql.replication.follower import Follower
@@ -92,6 +93,7 @@ WORKERS: Final[tuple[type[Worker], ...]] = (
     TlsWorker,
     FigureWorker,
     RoleWorker,
+    UnloggedTableWorker,
 )
 NO_DATA_WARNING_S: Final = 10.0
 """How long a replica without data waits for a primary before it names its empty directory in a warning."""

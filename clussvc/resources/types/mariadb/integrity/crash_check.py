@@ -7,10 +7,11 @@ with the data, and lasts until they are replaced by a clone or become those of t
 from __future__ import annotations
 
 import contextlib
+import secrets
 from typing import Final
 
 from clussvc.plugin.data_warnings import list_names
-from clussvc.resources.types.mariadb.integrity import xa
+from clussvc.resources.types.mariadb.integrity import lineage, xa
 from clussvc.resources.types.mariadb.integrity.baseline import Baseline, catalog_digest, schema_digest
 from clussvc.resources.types.mariadb.integrity.log_tail import LogTail, has_crashed, read_tail
 from clussvc.resources.types.mariadb.integrity.tables import TableScanner
@@ -22,6 +23,7 @@ FILE: Final = "clussvc-doubt"
 INTERRUPTED: Final = "its crash recovery was interrupted"
 IN_XA: Final = "it crashed in a step of an XA transaction"
 IN_STATEMENT: Final = "it crashed during DDL or another statement that is not transactional"
+OTHER_LINEAGE: Final = "a server whose data were in doubt after a crash has been the primary"
 _ROLLED_BACK: Final = 1402
 
 
@@ -33,10 +35,12 @@ class CrashCheck:
         self._layout = layout
         self._path = layout.data / FILE
         self._baseline = Baseline.load(layout.data)
-        self.doubt = self._path.read_text(encoding="utf-8") if self._path.exists() else ""
+        self._earlier_doubt = self._path.read_text(encoding="utf-8") if self._path.exists() else ""
+        self.doubt = self._earlier_doubt
         """Why the data may differ from what the GTIDs say, or ""."""
         self._is_needed = bool(self.doubt) or has_crashed(layout.data)
-        if self._is_needed and not self.doubt:
+        # A promotion settles IN_XA without clones, so it must not hide the doubts of a further crash.
+        if self._is_needed and self.doubt in ("", IN_XA):
             self.doubt = self._examine_files()
             layout.write(self._path, self.doubt or INTERRUPTED)
 
@@ -46,7 +50,7 @@ class CrashCheck:
             return
         tail = self._tail(server)
         prepared = xa.prepared(server.control)
-        self._record(self.doubt or self._examine_server(server, tail, prepared))
+        self._record(self.doubt or self._examine_server(server, tail, prepared) or self._earlier_doubt)
         if is_truncated:
             return  # A removed transaction may have used an id again.
         for xid in prepared:
@@ -54,8 +58,13 @@ class CrashCheck:
             if step is not xa.Step.PREPARE:
                 _complete(server, step, xid)
 
+    def compare_lineage(self, of_primary: str | None) -> None:
+        """Doubt data of another lineage than the primary's. A primary of release 0.4.0 reports none."""
+        if not self.doubt and of_primary not in (None, lineage.read(self._layout.data)):
+            self._record(OTHER_LINEAGE)
+
     def accept(self, server: Server) -> str:
-        """Make these data the reference, for a promotion. Return the doubt if the replicas may still differ."""
+        """Make these data the reference, for a promotion. Return the doubt if the replicas must be cloned."""
         doubt = self.doubt
         if not doubt:
             return ""
@@ -64,8 +73,11 @@ class CrashCheck:
             if step is xa.Step.PREPARE and xid not in prepared:
                 with contextlib.closing(server.new_session()) as session:
                     xa.log_rollback(session, xid)
+        is_settled = doubt == IN_XA
+        if not is_settled:
+            self._layout.write(self._layout.data / lineage.FILE, secrets.token_hex(8))
         self._record("")
-        return "" if doubt == IN_XA else doubt
+        return "" if is_settled else doubt
 
     def _examine_files(self) -> str:
         data = self._layout.data

@@ -15,6 +15,7 @@ from typing import Final
 from clussvc.plugin import masking
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError, Process, Resource
+from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, size_of
@@ -75,7 +76,8 @@ class Donor:
         place = channel.receive()
         position = server.probe.value("SELECT BINLOG_GTID_POS(%s, %s)", place["file"], place["offset"])
         if position:
-            channel.send({"history": str(server.history(server.probe).until(History.parse(position)))})
+            history = server.history(server.probe).until(History.parse(position))
+            channel.send({"history": str(history), "lineage": lineage.read(layout.data)})
         else:
             channel.send({"error": "the binary log was purged during the backup; raise binlog_expire_logs_seconds"})
 
@@ -108,13 +110,14 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
         _answer(channel)
         file, offset = next(layout.incoming.glob("*_binlog_info")).read_text(encoding="utf-8").split()[:2]
         channel.send({"file": file, "offset": int(offset)})
-        history = _answer(channel)["history"]
+        origin = _answer(channel)
         on_progress("preparing the copy")
         words = [layout.program("mariadb-backup"), "--no-defaults", "--prepare", f"--target-dir={layout.incoming}"]
         done = resource.run(words, user=layout.user, limit_ms=NO_LIMIT_MS)
         if done.status:
             raise ClusterError("clone-failed", f"mariadb-backup --prepare failed: {masking.tail(done.output, 300)}")
-        layout.write(layout.incoming / CLONED_HISTORY, history)
+        layout.write(layout.incoming / CLONED_HISTORY, origin["history"])
+        layout.write(layout.incoming / lineage.FILE, origin.get("lineage", ""))
         done = resource.run(["sync", "--file-system", str(layout.incoming)], user=layout.user, limit_ms=NO_LIMIT_MS)
         if done.status:
             raise ClusterError("clone-failed", f"the copy could not be flushed: {masking.tail(done.output, 300)}")

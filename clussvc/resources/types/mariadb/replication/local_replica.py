@@ -13,6 +13,7 @@ from typing import Final, TypeVar
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
 from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
 from clussvc.resources.types.mariadb.replication import clone
@@ -327,10 +328,7 @@ class LocalReplica:
     def _accept_data(self) -> None:
         doubt = self._crash_check.accept(self.server)
         if doubt:
-            self._resource.report_event(
-                f"this server is the primary although {doubt}, so its replicas may differ from it. Compare them, or"
-                " rebuild them with 'cluster replica rebuild'"
-            )
+            self._resource.report_event(f"the replicas may differ from this server and will be cloned, because {doubt}")
 
     def schedule_events(self) -> None:
         """Switch the primary's event scheduler as Settings says."""
@@ -360,6 +358,7 @@ class LocalReplica:
             source.serve(request["node"], channel)
         elif request["request"] == "history":
             history = self.server.history(self.server.probe)
-            channel.send({"history": str(history), "forced": self.layout.forced_mark.exists()})
+            is_forced = self.layout.forced_mark.exists()
+            channel.send({"history": str(history), "forced": is_forced, "lineage": lineage.read(self.layout.data)})
         elif request["request"] == "clone":
             self._donor.serve(self.server, channel)
