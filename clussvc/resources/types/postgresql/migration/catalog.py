@@ -41,7 +41,8 @@ select array(select extname from pg_extension) as extensions,
              select from pg_depend where refclassid = c.tableoid and refobjid = c.oid)) as locales,
        array(select distinct split_part(unnest(attoptions), '=', 1) from pg_attribute
              where attrelid >= 16384 and not attisdropped) as column_options,
-       array(select oid::regclass::text from pg_class where relpersistence = 'u' and relkind = 'r') as unlogged
+       array(select oid::regclass::text from pg_class
+             where relpersistence = 'u' and relkind = 'r' limit 100) as unlogged
 """
 _COPIED: Final = ("global", "base", "pg_xact", "pg_multixact", "pg_subtrans")
 _EMPTY: Final = (
