@@ -91,6 +91,7 @@ nav:
           - postgresql/standby-cluster.md
           - postgresql/upgrades.md
           - how-to/mariadb.md
+          - how-to/mariadb-backups.md
           - how-to/distributed-transactions.md
       - Disks and file servers:
           - how-to/shared-disks.md

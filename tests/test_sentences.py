@@ -28,7 +28,7 @@ FOREIGN = {
     "fencing/agents.py": {"Ignoring option"},
     "resources/sdk/server_checks.py": {"file does", "unable to"},
     "types/container/": {"'image not known' in error.message"},
-    "types/mariadb/": {"message: "},
+    "types/mariadb/": {"Slave has read", "message: "},
     "types/network/dns/": {"not found in Kerberos database"},
     "types/ocf/paf.py": {"Latest checkpoint", "cluster state", "ending loc", "recovery ending"},
     "types/postgresql/": {

@@ -40,6 +40,16 @@ def last_backup(database: Data) -> str:
     return text + (" (the last attempt failed)" if database["backup_failed"] else "")
 
 
+def backup_facts(backups: Data) -> list[tuple[str, str]]:
+    """Describe the key ``backups`` of a group's health."""
+    facts = [
+        ("Last backup", last_backup({**backups, "has_backups": True})),
+        ("Last full backup", age(backups, "last_full_backup_s")),
+        ("Last archived", age(backups, "archived_s")),
+    ]
+    return [(name, text) for name, text in facts if text]
+
+
 def backlog(database: Data) -> str:
     """Describe the WAL that waits for the archive. It is empty if no node reports it."""
     if not (files := database["archive_backlog"]):

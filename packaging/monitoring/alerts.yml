@@ -121,7 +121,7 @@ groups:
 
       - alert: ClussvcBackupFailed
         expr: |
-          max by (cluster, group) (clussvc_postgresql_backup_failed) == 1
+          max by (cluster, group) (clussvc_postgresql_backup_failed or clussvc_mariadb_backup_failed) == 1
         for: 30m
         labels: {severity: ticket}
         annotations:
@@ -129,9 +129,9 @@ groups:
 
       - alert: ClussvcBackupTooOld
         expr: |
-          max by (cluster, group) (clussvc_postgresql_backups_configured) == 1
+          max by (cluster, group) (clussvc_postgresql_backups_configured or clussvc_mariadb_backups_configured) == 1
             and max by (cluster, group) (clussvc_replica_primary) == 1
-            unless time() - max by (cluster, group) (clussvc_postgresql_last_backup_timestamp_seconds) < 2 * 86400
+            unless time() - max by (cluster, group) (clussvc_postgresql_last_backup_timestamp_seconds or clussvc_mariadb_last_backup_timestamp_seconds) < 2 * 86400
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -139,7 +139,7 @@ groups:
 
       - alert: ClussvcArchiveBacklog
         expr: |
-          max by (cluster, group, node) (clussvc_postgresql_archive_backlog_seconds) > 600
+          max by (cluster, group, node) (clussvc_postgresql_archive_backlog_seconds or clussvc_mariadb_archive_backlog_seconds) > 600
         for: 5m
         labels: {severity: page}
         annotations:

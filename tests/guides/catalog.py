@@ -129,6 +129,7 @@ REPLICATION = on_quickstart(
 MARIADB = {"page": "how-to/mariadb.md", "needs": ("mariadbd", "mariadb-backup")}
 MARIADB_LAB = run("host", "script/lab up --cluster vm")
 MARIADB_ADOPTION = "Adopt an existing server"
+MARIADB_STEPS = Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB)
 
 BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
 
@@ -278,7 +279,8 @@ GUIDES = (
     on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network rename Public "Cluster Network 1"')),
     BACKUP,
     Guide(page="operations/adding-and-removing-nodes.md", section="Uninstall", after=BACKUP, destructive=True),
-    Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB),
+    MARIADB_STEPS,
+    Guide(page="how-to/mariadb-backups.md", needs=MARIADB_STEPS.needs, after=MARIADB_STEPS),
     Guide(
         **MARIADB,
         section=MARIADB_ADOPTION,

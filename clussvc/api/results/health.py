@@ -70,6 +70,14 @@ class DatabaseStatus(TypedDict):
     nodes: list[DatabaseServer]
 
 
+class BackupStatus(TypedDict):
+    at_ms: int
+    backup_failed: bool | None
+    last_backup_s: int | None
+    last_full_backup_s: int | None
+    archived_s: int | None
+
+
 class RestoreTestResult(TypedDict):
     outcome: str
     started_s: int
@@ -134,6 +142,7 @@ class GroupHealth(_Managed):
     nodes_without_replica: list[str]
     restore_test: NotRequired[RestoreTestStatus]
     database: NotRequired[DatabaseStatus]
+    backups: NotRequired[BackupStatus]
 
 
 class GroupReport(GroupHealth, GroupConstraints):

@@ -161,10 +161,25 @@ def group_row(found: Assessment, group: Group) -> GroupHealth:
     }
     if database := _database(found, group):
         row["database"] = database
+    else:
+        _add_backups(row, found, group)
     tests = next((restore_test_status(service) for service in found.replications if service.has(group)), None)
     if tests:
         row["restore_test"] = tests
     return row
+
+
+def _add_backups(row: GroupHealth, found: Assessment, group: Group) -> None:
+    for service in found.replications:
+        if service.has(group) and service.properties.get("BackupStanza"):
+            failed = service.reported("backup_failed")
+            row["backups"] = {
+                "at_ms": found.snapshot.now_ms,
+                "backup_failed": any(failed) if failed else None,
+                "last_backup_s": max(service.reported("last_backup_s"), default=None),
+                "last_full_backup_s": max(service.reported("last_full_backup_s"), default=None),
+                "archived_s": max(service.reported("archived_s"), default=None),
+            }
 
 
 def _database(found: Assessment, group: Group) -> DatabaseStatus | None:

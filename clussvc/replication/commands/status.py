@@ -37,11 +37,15 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("Durability", durability or ("not managed by the cluster" if replicas.term else "no primary yet")),
         ("Restore test", restore_tests.describe(own)),
     ]
+    if "backups" in own:
+        facts += databases.backup_facts(own["backups"])
     lines = [*tables.facts(facts, session.paint), ""]
     lines += terminal.table(_HEADINGS, [_row(node, has_sync_set) for node in replicas.nodes], session.paint)
     lines += overview.problem_section(problems, time.time_ns() // 1_000_000, session.paint)
     data: dict[str, object] = {"group": replicas.group, "replica_group": replicas.replica_group, "health": health}
     data |= {"durability": durability, "nodes": replicas.nodes, "problems": problems}
+    if "backups" in own:
+        data["backups"] = own["backups"]
     if "restore_test" in own:
         data["restore_test"] = own["restore_test"]
     return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)

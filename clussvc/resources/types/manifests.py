@@ -50,7 +50,7 @@ BUILT_IN: Final = (
     Manifest(
         word="mariadb",
         package=f"{__package__}.mariadb",
-        help="Adopt an existing MariaDB server as a replicated database.",
+        help="Adopt, back up and restore replicated MariaDB.",
         types=("MariaDB Primary", "MariaDB Replica"),
         object="MariaDB",
     ),

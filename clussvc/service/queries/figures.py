@@ -45,12 +45,12 @@ class FigureCollector:
             thread.join(max(started_s + WAIT_S - self._clock(), 0))
         now_s = self._clock()
         replies = self._replies | {self._node: (now_s, local_figures(self._run))}
-        return {
-            (node, ResourceId(each.resource)): each.figures
-            for node, (asked_s, replicas) in replies.items()
-            for each in replicas
-            if each.age_ms + 1000 * (now_s - asked_s) <= FIGURES_AGE_MAX_MS
-        }
+        figures: dict[tuple[NodeId, ResourceId], dict[str, int]] = {}
+        for node, (asked_s, files) in replies.items():
+            for published in files:  # A replica may publish several.
+                if published.age_ms + 1000 * (now_s - asked_s) <= FIGURES_AGE_MAX_MS:
+                    figures.setdefault((node, ResourceId(published.resource)), {}).update(published.figures)
+        return figures
 
     def _start_query(self, node: Node) -> tuple[float, threading.Thread]:
         with self._lock:

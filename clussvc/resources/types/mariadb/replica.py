@@ -32,6 +32,7 @@ from clussvc.plugin.types import (
     command,
     package_hint,
 )
+from clussvc.resources.types.mariadb.backup import scheduler
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.server import events, programs, settings
 from clussvc.resources.types.mariadb.server.gtid import History
@@ -88,11 +89,13 @@ class MariaDBReplica(ReplicaType):
             PropertyInfo(
                 name="ProgramFolder", kind="S", doc="The directory of mariadbd and its tools, if they are not in PATH."
             ),
+            *scheduler.PROPERTIES,
             *NODE_PROPERTIES,
         ),
         looks_alive_interval_ms=1_000,
         is_alive_interval_ms=5_000,
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
+        version=2,
         api_version=1,
         capabilities=(Capability.NEEDS_PEERS,),
     )
@@ -104,6 +107,7 @@ class MariaDBReplica(ReplicaType):
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
+        self._backups: scheduler.Scheduler | None = None
         self._run: LocalReplica | None = None
 
     # --- Checks before it runs ------------------------------------------------------------------------------------
@@ -112,7 +116,7 @@ class MariaDBReplica(ReplicaType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check the paths, the ports and the names of the settings."""
         layout = Layout.of(values)
-        problems = settings.problems(layout.settings)
+        problems = settings.problems(layout.settings) + scheduler.problems(values)
         for name in ("Folder", "ProgramFolder"):
             path = str(values.get(name) or "/")
             if not path.startswith("/") or any(character.isspace() or character in "'\"\\" for character in path):
@@ -220,6 +224,7 @@ class MariaDBReplica(ReplicaType):
         self._probe = WriteProbe(layout.folder / "probe")
         self._run = LocalReplica(self.resource, layout)
         self._run.start()
+        self._backups = scheduler.Scheduler(self.resource, self._run)
 
     def offline(self) -> None:
         """Shut down cleanly. A primary is killed, because a shutdown ends the wait of its commits."""
@@ -245,6 +250,8 @@ class MariaDBReplica(ReplicaType):
         if local.is_restarting:
             return False
         local.layout = layout
+        if self._backups is not None:
+            self._backups.reload()
         pending = local.server.reconfigure(layout)
         if local.source is not None:
             local.schedule_events()

@@ -1,4 +1,4 @@
-"""The API object MariaDB. Takes over existing servers as replicated databases."""
+"""The API object MariaDB. Adopts, backs up and restores replicated MariaDB databases."""
 
 from __future__ import annotations
 
@@ -20,3 +20,47 @@ def adopt(group: str, node: str, data: str, creation: list[Change], config: str 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations")
 def roll_back_adoption(group: str) -> OperationRow:
     """Stop an adopted database, move its data back to where they came from, and delete its groups."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.backup_setup", secret=("secrets",))
+def setup_backups(
+    group: str,
+    repository: str = "",
+    stanza: str = "",
+    options: list[str] | None = None,
+    secrets: list[str] | None = None,
+    full: str = "",
+    incremental: str = "",
+    time_zone: str = "",
+    keep: int | None = None,
+) -> OperationRow:
+    """Set up or change archiving and scheduled backups, and take a backup. Empty arguments keep their values."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", secret=("secrets", "creation"))
+def restore(
+    group: str,
+    time: str = "",
+    gtid: str = "",
+    latest: bool = False,
+    exclusive: bool = False,
+    timeline: int | None = None,
+    backup: str = "",
+    node: str | None = None,
+    repository: str = "",
+    stanza: str = "",
+    options: list[str] | None = None,
+    secrets: list[str] | None = None,
+    into: str = "",
+    creation: list[Change] | None = None,
+) -> OperationRow:
+    """Restore a backup, and recover it to one of ``time``, ``gtid`` and ``latest``. **Later commits are removed**, and
+    the present data are kept. ``options`` and ``secrets`` are NAME=VALUE for another repository.
+
+    With ``into``, restore into that new group instead. ``creation`` is then as for ``adopt``.
+    """
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore")
+def undo_restore(group: str, label: str | None = None, node: str | None = None) -> OperationRow:
+    """Return to the data that the last restore has kept, or to those with this label. **Later commits are removed.**"""

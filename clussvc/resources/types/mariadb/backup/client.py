@@ -67,7 +67,7 @@ class BackupTool:
     def call(self, action: str, **arguments: Any) -> Any:
         """Return the result of a method of ``tool.Actions``."""
         request = json.dumps({"values": self._values, "arguments": arguments})
-        installation = Path(__file__).parents[__name__.count(".")]
+        installation = Path(__file__).parents[__name__.count(".")]  # unguarded: the product's own files
         environment = {REQUEST_VARIABLE: request, "PYTHONPATH": str(installation)}
         output = self._run([sys.executable, "-P", "-m", f"{__package__}.tool", action], environment)
         answers = [line.removeprefix(ANSWER) for line in output.splitlines() if line.startswith(ANSWER)]

@@ -100,6 +100,10 @@ class LocalReplica:
             raise result
         return result
 
+    def wait_stopping(self, limit_s: float) -> bool:
+        """Wait at most this long for ``stop``, and return whether it was called."""
+        return self._stopping.wait(limit_s)
+
     def stop(self) -> Server | None:
         """Stop the threads, and return the server if one was started."""
         self._stopping.set()

@@ -19,7 +19,9 @@ from clussvc.resources.types.mariadb.server.programs import port_problems, versi
 
 def test_only_the_public_interface_is_imported():
     """Backups share code with PostgreSQL's, which is not offered to plug-ins."""
-    of_backups = private_imports("clussvc.resources.types.mariadb.backup")
+    parts = ["backup", "commands.backups", "exporter", "jobs.restore"]
+    parts += [f"operations.{name}" for name in ("backup_setup", "database", "restore", "restore_steps")]
+    of_backups = [line for part in parts for line in private_imports(f"clussvc.resources.types.mariadb.{part}")]
 
     assert not set(private_imports("clussvc.resources.types.mariadb")) - set(of_backups)
 

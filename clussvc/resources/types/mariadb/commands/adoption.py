@@ -1,4 +1,4 @@
-"""``cluster mariadb``. The commands under ``cluster replica`` cover status, durability and rebuilds."""
+"""The command that takes over an existing server."""
 
 from __future__ import annotations
 

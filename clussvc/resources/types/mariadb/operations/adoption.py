@@ -29,7 +29,7 @@ BAD_ARGUMENT: Final = 87
 INSTANCES_GONE_S: Final = 300
 
 
-class _Creation:
+class Creation:
     """The changes that create the groups, without those that start something."""
 
     def __init__(self, group: str, changes: Sequence[Sequence[Any]]) -> None:
@@ -51,7 +51,7 @@ def plan_adoption(cluster: Planner, group: str, node: str, data: str, creation: 
     """Plan an adoption. A preview also runs its checks."""
     if not data.startswith("/") or not (config or "/").startswith("/"):
         raise Failed(BAD_ARGUMENT, "Give --data and --config as absolute paths.", "bad-argument")
-    created = _Creation(group, creation)
+    created = Creation(group, creation)
     for name in (group, created.names["replicas"]):
         cluster.lock("group", name)
     cluster.call(api.configuration.suppose(created.changes))
@@ -71,7 +71,7 @@ def plan_adoption(cluster: Planner, group: str, node: str, data: str, creation: 
     )
 
 
-def _check(cluster: Cluster, created: _Creation, node: str, data: str, config: str) -> dict[str, Any]:
+def _check(cluster: Cluster, created: Creation, node: str, data: str, config: str) -> dict[str, Any]:
     """Check the data and all nodes, and return what was found about the server. Raises Failed with all problems."""
     source = run_job(cluster, REPLICA_TYPE, "check_source", node=node, data=data, config=config, given=created.values)
     problems = [f"{node}: {problem}." for problem in source["problems"]]
@@ -92,7 +92,7 @@ def _check(cluster: Cluster, created: _Creation, node: str, data: str, config: s
 def check_adoption(run: Run, _: None) -> None:
     """Check the data and all nodes."""
     given, node = run.arguments, run.state["node"]
-    source = _check(run, _Creation(given["group"], given["creation"]), node, given["data"], given["config"])
+    source = _check(run, Creation(given["group"], given["creation"]), node, given["data"], given["config"])
     if source["running"]:
         raise Failed(1, f"A server is running on {given['data']}. Stop and disable it, and repeat this.", "not-ready")
     run.save(values=source["values"], target=source["target"])
@@ -103,7 +103,7 @@ def create_groups(run: Run, _: None) -> None:
     state = run.state
     if not state.get("created"):
         values = [assigned(name, value) for name, value in state["values"].items() if value]
-        changes = _Creation(state["group"], run.arguments["creation"]).changes
+        changes = Creation(state["group"], run.arguments["creation"]).changes
         run.change_many([*changes, api.resource.set_private(state["replica"], values, [])], created=True)
 
 
