@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.claims import claim_conflicts, conflict_remedy, describe_conflict, describe_unchecked
@@ -38,8 +39,9 @@ def claim_refusal(
             conflict.key for conflict in claim_conflicts(before, declared_claims(access, before, earlier), earlier)
         }
     except ClusterError as error:
-        notes.append(describe_unchecked(error.message))
-        return None
+        refusal = timeout_refusal(before, changed[0], error.message) if error.retryable and changed else None
+        notes += [] if refusal else [describe_unchecked(error.message)]
+        return refusal
     for conflict in (each for each in conflicts if each.key not in known):
         message = f"{describe_conflict(after, conflict)} {conflict_remedy(conflict)}"
         if complete or not conflict.claim.by_default:

@@ -1,8 +1,9 @@
-"""Changes of single items in the lists of variables and files, as in ``Environment.PORT=8000``."""
+"""Changes of single items in the lists of variables, settings and files, as in ``Environment.PORT=8000``."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
@@ -11,14 +12,18 @@ from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.mask import MASK
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, file_of, parse_item
-from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS, split_entry
+from clussvc.model.user_input.programs import FILE_LISTS, SETTING_LISTS, VARIABLE_LISTS, split_entry
 
 
 def list_of(info: TypeDeclaration | None, name: str) -> str:
     """Return the declared list of which a name addresses one item; empty if it does not."""
     list_name, key = split_entry(name)
     known = info.property_named(list_name) if info and key and not info.property_named(name) else None
-    return known.name if known is not None and known.kind == "M" else ""
+    if known is None or known.kind != "M":
+        return ""
+    if list_name.casefold() in SETTING_LISTS and known.syntax != "settings":
+        return ""
+    return known.name
 
 
 def with_item(stored: PropertyValue | None, name: str, given: Assigned | None) -> tuple[str, ...] | None:
@@ -26,6 +31,8 @@ def with_item(stored: PropertyValue | None, name: str, given: Assigned | None) -
     list_name, key = split_entry(name)
     is_file = list_name.casefold() in FILE_LISTS
     listed = stored if isinstance(stored, tuple) else ()
+    if list_name.casefold() in SETTING_LISTS:
+        return _with_setting(listed, key, given) or None
     items = {parse_item(item).path if is_file else item.partition("=")[0]: item for item in listed}
     if given is None:
         if items.pop(key, None) is None:
@@ -41,6 +48,53 @@ def with_item(stored: PropertyValue | None, name: str, given: Assigned | None) -
         options = {**(parse_item(items[key]).options if key in items else {}), **file.options}
         items[key] = replace(file, **options).item
     return tuple(items.values()) or None
+
+
+def _with_setting(listed: tuple[str, ...], name: str, given: Assigned | None) -> tuple[str, ...]:
+    """Replace or remove every item of that name. The others keep their order and repetitions, which can matter."""
+    key = _setting_key(name)
+    keys = [_setting_key(item) for item in listed]
+    others = [item for item in listed if _setting_key(item) != key]
+    if given is None:
+        if key not in keys:
+            raise ValueError(f"it is not set; there are: {', '.join(_setting_names(listed)) or 'none'}")
+        return tuple(others)
+    if given.text == MASK:
+        if key not in keys:
+            raise ValueError(f"{MASK} stands for a secret that is not stored; give the secret")
+        return listed
+    position = keys.index(key) if key in keys else len(others)
+    others.insert(position, f"{name}={given.text}")
+    return tuple(others)
+
+
+def _setting_key(item: str) -> str:
+    """Return the name without what servers ignore in it: case, spaces, and the choice between ``-`` and ``_``."""
+    name = item.partition("=")[0]
+    return re.sub(r"\s", "", name).replace("-", "_").casefold()
+
+
+def _setting_names(items: tuple[str, ...]) -> list[str]:
+    return [item.partition("=")[0].strip() for item in items if "=" in item]
+
+
+def dropped_setting_notes(
+    info: TypeDeclaration,
+    present: Mapping[str, PropertyValue],
+    changes: Mapping[str, PropertyValue | None],
+    assigned: list[Assigned],
+) -> Iterator[str]:
+    """Yield a note if a command line that gives the whole of Settings leaves out stored parameters."""
+    is_typed = any(one.name.casefold() == "settings" and one.format is None for one in assigned)
+    name = list_of(info, "Settings.NAME")
+    old = present.get(name)
+    new = changes.get(name)
+    if not is_typed or not new or not isinstance(old, tuple) or not isinstance(new, tuple):
+        return
+    kept = {_setting_key(item) for item in new}
+    dropped = [setting for setting in _setting_names(old) if _setting_key(setting) not in kept]
+    if dropped:
+        yield f"The new {name} leave out {', '.join(dropped)}. To change only one parameter, use {name}.NAME=VALUE."
 
 
 def without_comments(name: str, value: PropertyValue) -> PropertyValue:

@@ -190,10 +190,14 @@ def primary_address(config: Config, replica: Resource, node: NodeId) -> str:
     """Return the node address at which the replica on ``node`` finds its primary; empty if there is none.
 
     It stands in for a floating address: it leads to the owner from the start of the promotion until the end of the
-    shutdown, and never to a former owner. A network that works between the two nodes is preferred.
+    shutdown, and never to a former owner. A network that works between the two nodes is preferred. A replica with
+    a LeaderAddress gets it only while a changed floating address waits for its restart.
     """
-    leadership = None if replica.private.get("LeaderAddress") else primary_resource_of(config, replica)
+    leadership = primary_resource_of(config, replica)
     if leadership is None or not has_modes(config, leadership):
+        return ""
+    is_pending = any(member.awaits_restart_for("Address") for member in config.resources_of(leadership.group))
+    if replica.private.get("LeaderAddress") and not is_pending:
         return ""
     owner = config.groups[leadership.group].owned
     if owner is None or not (leadership.state is ResourceState.ONLINE or leadership.state.pending):

@@ -148,7 +148,7 @@ def _answer_about_type(question: dict[str, Any]) -> dict[str, Any]:
         if question["ask"] == "check config":
             return {"problems": run_check(found, _from_json(ConfigCheck, question["check"]))}
     except ClusterError as error:
-        return {"error": [error.code, error.message]}
+        return {"error": [error.code, error.message], "retryable": error.retryable}
     return {"problems": call_check(found, values)}
 
 

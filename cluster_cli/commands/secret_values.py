@@ -11,7 +11,7 @@ from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import SECRET_PROPERTIES
-from clussvc.model.user_input.programs import split_entry
+from clussvc.model.user_input.programs import SETTING_LISTS, split_entry
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 MARKS_LEVEL: Final = 2
@@ -112,7 +112,13 @@ def can_mark(session: Session, values: Values, present: Iterable[str], type_name
 
 def marks_assignment(names: Iterable[str]) -> Assigned:
     """Return the assignment of the common property that marks these names as secret, without duplicates."""
-    parts = tuple({name.casefold(): name for name, _ in map(split_entry, names)}.values())
+    marks = {}
+    for name in names:
+        list_name, _ = split_entry(name)
+        marks[list_name.casefold()] = list_name
+        if list_name.casefold() in SETTING_LISTS:
+            marks[name.casefold()] = name  # For a script, this is a property of its own.
+    parts = tuple(marks.values())
     return Assigned(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
 
 

@@ -101,6 +101,16 @@ def test_replicas_follow_a_changed_leader_address_without_a_restart(database):
             wait_for_result(database, [node], source, f"{address}|{started[node]}")
 
 
+def test_replicas_keep_streaming_while_the_floating_address_is_changed(database):
+    source = "select sender_host from pg_stat_wal_receiver where status = 'streaming'"
+    for address in (f"{NETWORK}.209", ADDRESS):
+        primary, *replicas = roles(database)
+        database.command("res", "SQL IP", "/priv", f"Address={address}")
+        wait_for_result(database, replicas, source, primary.address)
+        database.command("res", "SQL IP", "/restart")
+        wait_for_result(database, replicas, source, address)
+
+
 def test_a_rolling_restart_switches_over_and_loses_no_commit(database):
     started = "select pg_postmaster_start_time()"
     before = [answer(database, node, started) for node in database.lab.nodes]

@@ -11,9 +11,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
+from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
@@ -31,11 +32,11 @@ from clussvc.model.messages import Message, without_outcome
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
-from clussvc.model.resources.resource_type import TypeDeclaration, check_kinds, complete_private
+from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration, check_kinds, complete_private
 from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.calls import HookCall
+from clussvc.resource_manager.hooks.calls import HookCall, NoAnswer
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.known_types import check_private, find_type, has_capability, type_of
 from clussvc.resource_manager.probe_ports import probe_port_notes
@@ -46,18 +47,31 @@ _STATUS_IN_USE: Final = Win32.IPADDR_IN_USE
 Changes = Mapping[str, PropertyValue | None]
 
 
+@dataclass(slots=True)
+class _Outcome:
+    """What the checks of one resource yield besides objections."""
+
+    notes: list[str]
+    timeout: str = ""
+    """Why a check has not finished."""
+
+
 def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
     """Return the first objection of a type to the update, or None.
 
-    Checks that could not run, and when the change takes effect, are added to ``notes``.
+    Checks that could not run, and when the change takes effect, are added to ``notes``. A timeout refuses it.
     A restore is never refused for these reasons, because the cluster has accepted its values before.
     """
     refusal = mistake_refusal(config, update, notes)
     for resource, names in changed_resources(config, update):
-        objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, notes)
-        verdicts = _verdicts(access, config, resource, names, remarks, notes)
+        outcome = _Outcome(notes)
+        objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, outcome)
+        verdicts = _verdicts(access, config, resource, names, remarks, outcome)
         refusals = (_as_report(resource, verdict) for verdict in verdicts if verdict.kind == "refusal")
         refusal = refusal or next(refusals, objection)
+        # An operation must be able to record its phase, which no checker judges.
+        if outcome.timeout and not all(name.startswith(STATE_PREFIX) for name in names):
+            refusal = refusal or timeout_refusal(config, resource, outcome.timeout)
         advice = (verdict for verdict in verdicts if verdict.kind in ("warning", "note"))
         notes += (f"{verdict.sentence(resource.name)} {verdict.remedy}".rstrip() for verdict in advice)
         effects = [verdict.text for verdict in verdicts if verdict.kind == "effect"]
@@ -99,7 +113,7 @@ def _verdicts(
     resource: Resource,
     names: tuple[str, ...],
     remarks: Mapping[Remark, str],
-    notes: list[str],
+    outcome: _Outcome,
 ) -> Sequence[Verdict]:
     """Return the result of the type's ``check_change``."""
     given = {name: resource.private[name] for name in names if name in resource.private}
@@ -109,14 +123,16 @@ def _verdicts(
     call = HookCall(hook="check_change", resources=(resource,), names=names, remarks=remarks, needs_restart=restarts)
     (answer,) = access.call_hook(config, call)
     if answer.error:
-        _note_unchecked(notes, resource, answer.error)
+        _note_unchecked(outcome, resource, answer.error, timed_out=isinstance(answer, NoAnswer))
     return answer.verdicts
 
 
-def _note_unchecked(notes: list[str], resource: Resource, reason: str) -> None:
+def _note_unchecked(outcome: _Outcome, resource: Resource, reason: str, *, timed_out: bool) -> None:
+    if timed_out:
+        outcome.timeout = reason
     note = f"The change of resource {resource.name!r} was not checked by its type: {reason}."
-    if note not in notes:
-        notes.append(note)
+    if note not in outcome.notes:
+        outcome.notes.append(note)
 
 
 def _as_report(resource: Resource, refusal: Verdict) -> Report:
@@ -127,7 +143,7 @@ def _as_report(resource: Resource, refusal: Verdict) -> Report:
 
 
 def _objection(
-    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
+    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], outcome: _Outcome
 ) -> tuple[Report | None, Mapping[Remark, str]]:
     """Return the refusal of the type's ``check`` or ``check_config``, and the remarks of the latter."""
     info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
@@ -138,9 +154,9 @@ def _objection(
     try:
         problems = access.value_problems(info.name, complete_private(info, resource.private))
     except ClusterError as error:
-        _note_unchecked(notes, resource, error.message)
+        _note_unchecked(outcome, resource, error.message, timed_out=error.retryable)
         return None, {}
-    problems, remarks = split_remarks(problems or _server_problems(access, config, resource, names, notes))
+    problems, remarks = split_remarks(problems or _server_problems(access, config, resource, names, outcome))
     if not problems:
         return None, remarks
     named = ", ".join(_wrong_names(info, names, problems))[:255]
@@ -170,7 +186,7 @@ def _quoting_hint(info: TypeDeclaration, resource: Resource, names: tuple[str, .
 
 
 def _server_problems(
-    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
+    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], outcome: _Outcome
 ) -> Sequence[str]:
     """Return the errors that the server's own configuration checker finds, with secrets redacted."""
     if resource.group not in config.groups:
@@ -180,37 +196,41 @@ def _server_problems(
     desired = with_resources(config, [resource])
     given = filter(None, map(type_of(config, resource).property_named, names))
     if has_capability(config, resource, Capability.CHECKED_PER_NODE) or any(known.per_node for known in given):
-        return _problems_everywhere(access, desired, resource, names, notes)
+        return _problems_everywhere(access, desired, resource, names, outcome)
     node = checking_node(desired, resource, access.node_id())
-    return () if node is None else _problems_on(access, desired, resource, node, names, notes)
+    return () if node is None else _problems_on(access, desired, resource, node, names, outcome)
 
 
 def _problems_everywhere(
-    access: ClusterAccess, desired: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
+    access: ClusterAccess, desired: Config, resource: Resource, names: tuple[str, ...], outcome: _Outcome
 ) -> Sequence[str]:
     """Require the check to pass on every node that runs the resource, or else on at least one possible owner."""
     nodes, running = interface_nodes(desired, resource)
     found: list[str] = []
     for node in nodes:
-        problems = _problems_on(access, desired, resource, node, names, notes) if desired.nodes[node].up else ()
+        problems = _problems_on(access, desired, resource, node, names, outcome) if desired.nodes[node].up else ()
         if problems and running:
             return problems
         if not problems and not running:
-            notes += [f"Resource {resource.name!r} cannot start on some nodes: {each}." for each in found]
+            outcome.notes += [f"Resource {resource.name!r} cannot start on some nodes: {each}." for each in found]
             return ()
         found += problems
     return found
 
 
 def _problems_on(
-    access: ClusterAccess, desired: Config, resource: Resource, node: NodeId, names: tuple[str, ...], notes: list[str]
+    access: ClusterAccess, desired: Config, resource: Resource, node: NodeId, names: tuple[str, ...], outcome: _Outcome
 ) -> Sequence[str]:
     where = desired.node_name(node)
     try:
         problems = access.check_config(check_on(desired, resource, node, names), where)
     except ClusterError as error:
         reason = without_secrets(error.message, secret_texts(desired))
-        notes.append(f"The server's own checker could not check resource {resource.name!r} on {where}: {reason}.")
+        if error.retryable:
+            outcome.timeout = f"on {where}, {reason}"
+        outcome.notes.append(
+            f"The server's own checker could not check resource {resource.name!r} on {where}: {reason}."
+        )
         return ()
     return [without_secrets(each, secret_texts(desired)).rstrip(".") for each in problems]
 

@@ -10,6 +10,7 @@ from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
+from clussvc.admin.checks.network.primary_address import with_primary_address
 from clussvc.admin.checks.paths.implied_requests import with_implied_starts, with_implied_stops
 from clussvc.admin.checks.promotion import (
     ban_refusal,
@@ -29,7 +30,7 @@ from clussvc.admin.handlers.support.properties import (
     without_instances,
 )
 from clussvc.admin.list_values import comma_notes
-from clussvc.admin.named_items import list_of
+from clussvc.admin.named_items import dropped_setting_notes, list_of
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto, instances
 from clussvc.api.requests import Plain
@@ -282,6 +283,7 @@ class ResourceHandler(Handler):
         found = private_changes(f"resource {resource.name!r}", resource.private, info, assigned, reset, marked)
         changes = raise_if_refused(found)
         self.notes += comma_notes(info, assigned)
+        self.notes += dropped_setting_notes(info, resource.private, changes, assigned)
         # A concurrent edit of the same list must not be overwritten.
         edited = filter(None, (list_of(info, name) for name in (*reset, *(one.name for one in assigned))))
         before_edit = {name: resource.private.get(name) for name in edited}
@@ -295,7 +297,8 @@ class ResourceHandler(Handler):
         }
         if self.config.level >= FILES_LEVEL:
             preconditions = with_digests(preconditions)
-        return updates.SetResourceProperties(resource=resource.id, private=changes, expected_private=preconditions)
+        update = updates.SetResourceProperties(resource=resource.id, private=changes, expected_private=preconditions)
+        return with_primary_address(self.config, update, self.notes)
 
     @answers(api.resource.metrics)
     def metrics(self, name: str) -> list[MetricRow]:

@@ -12,7 +12,9 @@ from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 ABSENT_PATHS: Final = "(absent paths)"
 """Among the values for a readiness check: the paths that come with the group. Types never see this key."""
 CANNOT_CHECK: Final = "cannot-check"
-"""The error code of a checker that could not judge the values. They are accepted with a note."""
+"""The error code of a checker that could not judge the values. They are accepted with a note, unless the error is
+``retryable``, as after a timeout.
+"""
 _REMARK_PREFIX: Final = "clussvc-remark:"
 
 

@@ -88,6 +88,9 @@ def _patch_setting(name: str) -> Setting:
 
 SETTINGS: Final[Mapping[str, Mapping[str, Setting]]] = {
     "cluster": {
+        "AllowCheckTimeouts": Setting(
+            _one_of("0", "1"), "1: a change of a resource whose check times out is accepted with a note."
+        ),
         "ClusterLogLevel": Setting(
             _one_of(*LOG_LEVELS),
             "The level of the service log: errors (1), warnings (2), normal (3) or everything (4, 5).",
@@ -151,7 +154,7 @@ SETTINGS: Final[Mapping[str, Mapping[str, Setting]]] = {
 }
 """The settings of each kind of object. Webhook headers are checked one by one, and ping targets by ``apply``."""
 
-FLAG_SETTINGS: Final = ("consolepasswords", "httpapi")
+FLAG_SETTINGS: Final = ("allowchecktimeouts", "consolepasswords", "httpapi")
 """The settings of the cluster that are flags, in lower case."""
 
 _PREFIXES: Final = ("notify", "clusterlog", "console", "metrics", "patch")

@@ -58,6 +58,10 @@ class Answer:
     """Why the hook gave no usable result, as a clause that names it."""
 
 
+class NoAnswer(Answer):
+    """Stands for the answer of a hook whose process did not respond. Another call may succeed."""
+
+
 CallHook = Callable[[Config, HookCall], Sequence[Answer]]
 """Returns one answer for each resource, and raises nothing; see ``ClusterAccess.call_hook``."""
 

@@ -387,7 +387,7 @@ class ResourceType(ABC):
 
         Called after ``check`` has passed, in a separate process on the owner of the group or on a possible owner. It
         must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot check the
-        values. After that or an unexpected error, the change is accepted with a note.
+        values. After that or an unexpected error, the change is accepted with a note. A timeout refuses it.
         """
         return ()
 

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -28,7 +28,9 @@ from clussvc.resources.types.signatures import CHECK_CONFIG, has_parameters
 __all__ = ["CANNOT_CHECK", "ConfigCheck", "Trial", "has_checker", "run_check"]
 
 CHECK_TIMEOUT_S: Final = 8.0
-"""Total timeout for all commands of one check."""
+"""Total timeout for all commands of one check of stored values."""
+CHANGE_TIMEOUT_S: Final = 18.0
+"""The same for a change, which a timeout refuses. The reply must arrive within the 25 s of a node query."""
 OUTPUT_BYTES_MAX: Final = 16_384
 PROBLEMS_MAX: Final = 20
 PROBLEM_LENGTH_MAX: Final = 1_000
@@ -63,6 +65,7 @@ class Trial:
         self._deadline_s = time.monotonic() + limit_s
         self.remarks: list[str] = []
         self._warnings: list[str] = []
+        self._timeout: ClusterError | None = None
 
     def remark(self, kind: Remark, text: str = "") -> None:
         """Report something about a change without refusing it. Ignored when stored values are validated."""
@@ -110,7 +113,7 @@ class Trial:
 
         Raises ClusterError(``cannot-check``) if it cannot be started or does not finish in time.
 
-        The result has ``status`` and ``output``. All commands together have 8 s.
+        The result has ``status`` and ``output``. All commands together have 18 s, or 8 s in validation.
         """
         identity = _identity(user)
         variables = {**RunAs(user=user).environment(), **(environment or {})}
@@ -135,7 +138,8 @@ class Trial:
             try:
                 status = process.wait(max(0.0, self._deadline_s - time.monotonic()))
             except subprocess.TimeoutExpired as error:
-                raise ClusterError(CANNOT_CHECK, f"{words[0]} did not finish in time") from error
+                self._timeout = ClusterError(CANNOT_CHECK, f"{words[0]} did not finish in time", retryable=True)
+                raise self._timeout from error
             finally:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
@@ -174,10 +178,32 @@ def has_checker(of_type: CheckedType, values: Mapping[str, PropertyValue]) -> bo
     return has_parameters(of_type.check_config, *CHECK_CONFIG) and of_type.has_config_checker(values)
 
 
-def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float = CHECK_TIMEOUT_S) -> tuple[str, ...]:
+def timeout_of(check: ConfigCheck) -> float:
+    """Return the seconds that the commands of this check may take."""
+    return CHANGE_TIMEOUT_S if check.changed else CHECK_TIMEOUT_S
+
+
+def _judge(of_type: CheckedType, check: ConfigCheck, trial: Trial) -> Sequence[str]:
+    """Call the checker. A timeout stays one, even if the checker has caught it or has wrapped it in another error."""
+    try:
+        problems = of_type.check_config(check.values, trial)
+        if isinstance(problems, Iterator):
+            problems = list(problems)
+    except Exception as error:
+        if trial._timeout is not None:
+            raise trial._timeout from None
+        if any(isinstance(cause, subprocess.TimeoutExpired | TimeoutError) for cause in (error, error.__cause__)):
+            raise ClusterError(CANNOT_CHECK, "the checker did not finish in time", retryable=True) from error
+        raise
+    if not problems and trial._timeout is not None:
+        raise trial._timeout
+    return problems or trial.remarks
+
+
+def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float | None = None) -> tuple[str, ...]:
     """Return the problems that the type's checker finds, or else its remarks (see ``split_remarks``).
 
-    Raises ClusterError(``cannot-check``) if it cannot judge.
+    Raises ClusterError(``cannot-check``) if it cannot judge, which is ``retryable`` after a timeout.
     """
     if not (of_type.reports_reload and check.changes_running) and not has_checker(of_type, check.values):
         return ()
@@ -188,8 +214,8 @@ def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float = CHECK_T
             folder.mkdir()
             folder.chmod(0o711)
             folder.parent.chmod(0o711)
-            trial = Trial(check, folder, limit_s)
-            found = of_type.check_config(check.values, trial) or trial.remarks
+            trial = Trial(check, folder, timeout_of(check) if limit_s is None else limit_s)
+            found = _judge(of_type, check, trial)
     except ClusterError as error:
         if error.code == CANNOT_CHECK:
             raise

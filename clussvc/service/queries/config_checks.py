@@ -8,6 +8,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import codec
+from clussvc.compat.check_timeouts import is_timeout
 from clussvc.groups.config_checks import check_on
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
@@ -28,8 +29,17 @@ def check_on_node(access: ClusterAccess, inspector: TypeInspector, check: Config
         return ()
     answer = access.inquire({"topic": TOPIC, "check": codec.to_plain(check)}, [node]).get(node, {})
     if "problems" not in answer:
-        raise ClusterError(CANNOT_CHECK, str(answer.get("unchecked") or answer.get("silent") or "it is unknown"))
+        reason = str(answer.get("unchecked") or answer.get("silent") or "it is unknown")
+        raise ClusterError(CANNOT_CHECK, reason, retryable=_is_late(answer))
     return [str(each) for each in answer["problems"]]
+
+
+def _is_late(answer: Mapping[str, Any]) -> bool:
+    """Return whether the checker or its node ran out of time, as opposed to replying that there can be no check."""
+    if "unchecked" in answer:
+        return bool(answer.get("retryable", is_timeout(answer["unchecked"])))
+    has_replied = "came_ms" in answer
+    return not has_replied or bool(answer.get("busy"))
 
 
 def answer_check(inspector: TypeInspector, question: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -37,7 +47,7 @@ def answer_check(inspector: TypeInspector, question: Mapping[str, Any]) -> Mappi
     try:
         return {"problems": inspector.check_config(codec.from_plain(ConfigCheck, question["check"]))}
     except ClusterError as error:
-        return {"unchecked": error.message}
+        return {"unchecked": error.message, "retryable": error.retryable}
 
 
 def check_stored(
@@ -57,8 +67,7 @@ def check_stored(
         if info is None or check_private(config, info, resource.private):
             continue
         check = check_on(config, resource, node)
-        # A missing program is reported by the entry point "ready".
-        with contextlib.suppress(ClusterError):
+        try:
             if not inspector.has_checker(check):
                 continue
             if time.monotonic() >= deadline_s:
@@ -74,6 +83,9 @@ def check_stored(
                 passed.add(inputs)
             if warning and warning not in ". ".join(resource.active_warnings):
                 unsafe[resource.name] = warning
+        except ClusterError as error:
+            if error.retryable:  # Otherwise a program is missing, which the entry point "ready" reports.
+                skipped.append(resource.name)
     return found, unsafe, skipped
 
 

@@ -28,7 +28,7 @@ from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.security.redaction import Redactor
-from clussvc.resource_manager.hooks.calls import Answer, HookCall, visible_part
+from clussvc.resource_manager.hooks.calls import Answer, HookCall, NoAnswer, visible_part
 from clussvc.resource_manager.known_types import type_of
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.sdk.validation import code_of, suspension_summary
@@ -42,7 +42,7 @@ from clussvc.resources.types.catalogue import (
     is_built_in_name,
     package_points,
 )
-from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
+from clussvc.resources.types.config_check import ConfigCheck, has_checker, timeout_of
 from clussvc.resources.types.hook_runner import run_hook
 from clussvc.service.resource_types.packages import Inventory, Packages, Stamp, installation_stamp
 from clussvc.setup.leftovers import guard_request
@@ -136,8 +136,9 @@ class TypeInspector:
                 answer |= {key: redact(answer[key]) for key in ("verdicts", "problems", "error")}
             return codec.from_plain(list[Answer], reply["answers"])
         except ClusterError as error:
-            reason = f"{call.hook} failed: {error.message}" if error.retryable else error.message
-            return [Answer(error=reason)] * len(call.resources)
+            if error.retryable:
+                return [NoAnswer(error=f"{call.hook} failed: {error.message}")] * len(call.resources)
+            return [Answer(error=error.message)] * len(call.resources)
 
     def guard_starts(self, node: Path, resources: Sequence[Resource]) -> None:
         """Call ``guard_starts`` of the packages' types. Raises the first ClusterError, after it has called them all."""
@@ -236,7 +237,7 @@ class TypeInspector:
     def check_config(self, check: ConfigCheck) -> Sequence[str]:
         """Run the server's own checker on this node. Raises ClusterError if it cannot decide."""
         question = {"ask": "check config", "type": check.type, "values": codec.to_plain(dict(check.values))}
-        reply = self._ask({**question, "check": codec.to_plain(check)}, CHECK_TIMEOUT_S + REPLY_TIMEOUT_S / 2)
+        reply = self._ask({**question, "check": codec.to_plain(check)}, timeout_of(check) + REPLY_TIMEOUT_S / 2)
         return [str(each) for each in reply["problems"]]
 
     def ready(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[Sequence[str]]:
@@ -340,7 +341,7 @@ class TypeInspector:
         with self._lock:
             reply = self._request(question, limit_s)
         if "error" in reply:
-            raise ClusterError(*reply["error"])
+            raise ClusterError(*reply["error"], retryable=reply.get("retryable", False))
         return reply
 
     # --- The inspector process (hold the lock) ------------------------------------------------------------------------

@@ -88,6 +88,7 @@ def test_a_lost_primary_without_a_replica_in_sync(user, database):
 @covers("primary-address-mismatch", "primary-address-pending")
 def test_a_changed_address(user):
     user.run("cluster resource set '{app} IP' Address=10.0.0.51 --force")
+    user.run("cluster resource set '{app} Replica' LeaderAddress=10.0.0.52 --force")
     user.access.warn(f"{APP} IP", RESTART_PENDING_KEY, f"{RESTART_PENDING_PREFIX}Address")
     user.fix("primary-address-mismatch")
     user.fix("primary-address-pending")

@@ -25,6 +25,8 @@ def script_check(tmp_path, body):
     [
         ("trial.run(['/no/such/checker'])", "cannot be run"),
         ("trial.run(['sleep', '100'])", "did not finish in time"),
+        ("try: trial.run(['sleep', '100'])\n    except Exception: return []", "did not finish in time"),
+        ("import subprocess; subprocess.run(['sleep', '100'], timeout=0.01)", "did not finish in time"),
         ("return values['Missing']", "line 3"),
     ],
 )
@@ -33,6 +35,7 @@ def test_a_checker_that_cannot_run_reports_cannot_check(tmp_path, body, why):
     with pytest.raises(ClusterError, match=why) as raised:
         run_check(GenericScript, script_check(tmp_path, body), limit_s=0.2)
     assert raised.value.code == "cannot-check"
+    assert raised.value.retryable == ("in time" in why)
     assert time.monotonic() - began_s < 50
 
 

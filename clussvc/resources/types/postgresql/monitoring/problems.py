@@ -47,8 +47,10 @@ def _address_problems(replica: ResourceView, primary: ResourceView) -> Iterator[
             remedy = address.restart_advice(f"{remedy}. Then apply the address:")
         code, stops_replication = "primary-address-mismatch", not is_pending
     elif is_pending:
-        cause = f"the replicas connect to the new Address of {address.name}, which still runs with the previous one"
-        code, remedy, stops_replication = "primary-address-pending", address.restart_advice("Apply the address:"), True
+        cause = f"the replicas have the new Address of {address.name}, which still runs with the previous one"
+        code = "primary-address-pending"
+        remedy = address.restart_advice("Apply the address:")
+        stops_replication = replica.cluster.level < 4  # Since release 0.5.0, they use the node's address meanwhile.
     else:
         return
     yield ResourceProblem(

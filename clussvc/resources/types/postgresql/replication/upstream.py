@@ -99,7 +99,7 @@ class Upstream:
     @property
     def address(self) -> str:
         """The floating address of the primary, or else that of its node. Empty while no node is the primary."""
-        return text_property(self._resource, "LeaderAddress") or self._resource.primary_address
+        return self._resource.primary_address or text_property(self._resource, "LeaderAddress")
 
     @property
     def _environment(self) -> dict[str, str]:

@@ -1,0 +1,41 @@
+"""Changes the address at which replicas reach their primary together with the floating address that it repeats."""
+
+from __future__ import annotations
+
+from clussvc.global_update.updates import Batch, SetResourceProperties, Update
+from clussvc.model.config import Config, Resource
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resource_manager.addresses import parse_address
+from clussvc.resource_manager.known_types import type_of
+
+
+def with_primary_address(config: Config, update: SetResourceProperties, notes: list[str]) -> Update:
+    """Extend a change of an Address to the replicas of its group whose LeaderAddress is the previous value."""
+    address = config.resources[update.resource]
+    old = parse_address(str(address.private.get("Address", "")))
+    new = parse_address(str(update.private.get("Address", "")))
+    if old is None or new is None or old == new or config.level < 1:
+        return update
+    rewrites = []
+    for replica in _promoted_by_group(config, address):
+        stored = str(replica.private.get("LeaderAddress", ""))
+        if parse_address(stored) != old:
+            continue
+        values: dict[str, PropertyValue | None] = {"LeaderAddress": str(new)}
+        if replica.private.get("TlsAuthority") and not replica.private.get("TlsServerName"):
+            values["TlsServerName"] = stored
+            notes.append(f"The certificates of {replica.name!r} name {stored}, which becomes its TlsServerName.")
+        expected = {"LeaderAddress": stored}
+        rewrites.append(SetResourceProperties(resource=replica.id, private=values, expected_private=expected))
+    return Batch(updates=(update, *rewrites), whole=True) if rewrites else update
+
+
+def _promoted_by_group(config: Config, member: Resource) -> list[Resource]:
+    """Return the replica resources that the primary resources in the group of ``member`` promote."""
+    replicas = []
+    for resource in config.resources_of(member.group):
+        name = resource.private.get(type_of(config, resource).leads)
+        replica = config.resource_named(str(name)) if name else None
+        if replica is not None:
+            replicas.append(replica)
+    return replicas
