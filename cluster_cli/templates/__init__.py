@@ -65,6 +65,8 @@ class TemplateValue:
     """The value must be one address with the prefix length 32 or 128, which may be left out."""
     required_with: str = ""
     """The name of another value. This one must be given if and only if that one is."""
+    former_default: str = ""
+    """The directory that was the default before functional level 4; see :mod:`cluster_cli.templates.former`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -203,6 +203,8 @@ class FakeAccess:
         if question.get("topic") == "self-fence":
             setting = self.config().self_fencing
             well = {"setting": setting, "methods": ["sysrq"] if setting or "test" in question else [], "detail": ""}
+        if question.get("topic") == "job" and question.get("start", {}).get("job") == "check_folders":
+            well = {"state": {"result": []}}
         if question.get("topic") == "nlb":
             well = {"status": {"findings": []}}
         if question.get("topic") == "resource-log":

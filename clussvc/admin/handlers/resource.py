@@ -298,7 +298,7 @@ class ResourceHandler(Handler):
         if self.config.level >= FILES_LEVEL:
             preconditions = with_digests(preconditions)
         update = updates.SetResourceProperties(resource=resource.id, private=changes, expected_private=preconditions)
-        return with_primary_address(self.config, update, self.notes)
+        return with_primary_address(self.access, update, self.notes)
 
     @answers(api.resource.metrics)
     def metrics(self, name: str) -> list[MetricRow]:

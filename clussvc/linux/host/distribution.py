@@ -46,6 +46,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "libiscsi7": ("libiscsi", "libiscsi", "libiscsi-utils"),
     "libnss-winbind": ("samba-winbind-modules", "samba-winbind-modules", "samba-winbind-libs"),
     "libpq5": ("libpq", "libpq", "libpq5"),
+    "mariadb-backup": ("mariadb-backup", "mariadb-backup", "mariadb"),
     "mariadb-server": ("mariadb-server", "mariadb-server", "mariadb"),
     "nfs-kernel-server": ("nfs-utils", "nfs-utils", "nfs-kernel-server"),
     "postgresql": ("postgresql-server", "postgresql-server", "postgresql-server"),
@@ -105,7 +106,9 @@ class Distribution:
     def package_hint(self, name: str) -> str:
         """Translate a Debian package for a message, and name its repository if that is not enabled by default."""
         text, repository = " and ".join(self.package(name).split()), ""
-        if self.family is Family.RHEL:
+        if self.family is Family.RHEL and name.startswith("mariadb-") and self.release < (10,):
+            repository = "the module stream mariadb:10.11"
+        elif self.family is Family.RHEL:
             repository = "EPEL" if text == "kea" and self.release < (10,) else _RHEL_REPOSITORIES.get(name, "")
         elif name in _AGENTS and self.name.startswith("SUSE Linux Enterprise"):
             repository = "the High Availability extension"

@@ -46,6 +46,7 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "Kernel NFS Share": ("shares.kernel_nfs_share:KernelNFSShare", 3),
     "Leadership": ("leadership:Leadership", 3),
     "MariaDB Primary": ("mariadb.primary:MariaDBPrimary", 1),
+    "MariaDB Reader": ("mariadb.reader:MariaDBReader", 1),
     "MariaDB Replica": ("mariadb.replica:MariaDBReplica", 1),
     "Message Queuing": ("messaging.message_queuing:MessageQueuing", 3),
     "Message Trigger": ("messaging.message_trigger:MessageTrigger", 2),

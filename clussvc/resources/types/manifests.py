@@ -51,7 +51,7 @@ BUILT_IN: Final = (
         word="mariadb",
         package=f"{__package__}.mariadb",
         help="Adopt, back up and restore replicated MariaDB.",
-        types=("MariaDB Primary", "MariaDB Replica"),
+        types=("MariaDB Primary", "MariaDB Reader", "MariaDB Replica"),
         object="MariaDB",
     ),
     Manifest(

@@ -85,9 +85,10 @@ def _properties(name: str, values: Values) -> list[Change]:
 
 def _resources(session: Session, name: str, template_name: str, given: Mapping[str, str]) -> list[Change]:
     from cluster_cli import templates
-    from cluster_cli.templates import level_1
+    from cluster_cli.templates import former, level_1
 
     template, level = templates.find(template_name), session.level
+    given = former.with_former_defaults(session, template, name, given)
     changes = template.resources_for(name, given, level=level)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])

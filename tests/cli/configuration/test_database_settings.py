@@ -116,3 +116,19 @@ def test_a_late_node_differs_from_one_without_a_checker(answer, is_late):
     with pytest.raises(ClusterError) as raised:
         check_on_node(node, node, ConfigCheck(type="T", name="R", values={}), "N")
     assert is_late == raised.value.retryable
+
+
+OLD_FOLDER = "/var/lib/mariadb/DB"
+NEW_FOLDER = "/var/lib/clussvc-mariadb/DB"
+
+
+@pytest.mark.parametrize(
+    ("used", "chosen"), [([], NEW_FOLDER), ([OLD_FOLDER], OLD_FOLDER), ([OLD_FOLDER, NEW_FOLDER], NEW_FOLDER)]
+)
+def test_a_template_finds_the_data_in_its_former_directory(run, access, used, chosen):
+    access.replies["NODE3"] = {"state": {"result": used}}
+    creation = "group create DB --template mariadb-ha address=192.0.2.50/24 read=192.0.2.51/24"
+    assert chosen in run(creation, "--dry-run")
+    run(creation)
+    for name in ("DB Replica", "DB Reader"):
+        assert chosen == access.config().resource_named(name).private["Folder"]

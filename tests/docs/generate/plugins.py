@@ -26,6 +26,7 @@ _MODULES = (
     "masking",
     "data_warnings",
     "replication",
+    "readers",
     "metrics",
     "jobs",
     "requests",

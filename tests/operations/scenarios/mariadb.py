@@ -17,7 +17,7 @@ SOURCE = {
 
 
 def adoption():
-    changes = templates.find("mariadb-ha").resources_for("DB", {"address": "192.0.2.50/24"})
+    changes = templates.find("mariadb-ha").resources_for("DB", {"address": "192.0.2.50/24", "read": "192.0.2.51/24"})
     return requests.adopt("DB", "NODE2", "/var/lib/mysql", [api.group.create("DB"), *changes])
 
 
@@ -52,6 +52,7 @@ class _MariaDB(Scenario):
         config = self.access.config()
         assert is_adopted == self.is_moved == self._is_online("DB Primary")
         assert is_adopted == bool(config.group_named("DB")) == bool(config.group_named("DB Replicas"))
+        assert is_adopted == bool(config.group_named("DB Read"))
 
 
 class MariaDBAdoption(_MariaDB):

@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from clussvc.admin.many import DryRun
 from clussvc.global_update.updates import Batch, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.addresses import parse_address
 from clussvc.resource_manager.known_types import type_of
 
 
-def with_primary_address(config: Config, update: SetResourceProperties, notes: list[str]) -> Update:
+def with_primary_address(access: ClusterAccess, update: SetResourceProperties, notes: list[str]) -> Update:
     """Extend a change of an Address to the replicas of its group whose LeaderAddress is the previous value."""
+    config = access.config()
+    if isinstance(access, DryRun):
+        if access.restoring:
+            return update
+        update = _without_checked_conditions(update, access.updates)
     address = config.resources[update.resource]
     old = parse_address(str(address.private.get("Address", "")))
     new = parse_address(str(update.private.get("Address", "")))
@@ -25,9 +34,19 @@ def with_primary_address(config: Config, update: SetResourceProperties, notes: l
         if replica.private.get("TlsAuthority") and not replica.private.get("TlsServerName"):
             values["TlsServerName"] = stored
             notes.append(f"The certificates of {replica.name!r} name {stored}, which becomes its TlsServerName.")
-        expected = {"LeaderAddress": stored}
+        expected = {name: replica.private.get(name) for name in values}
         rewrites.append(SetResourceProperties(resource=replica.id, private=values, expected_private=expected))
     return Batch(updates=(update, *rewrites), whole=True) if rewrites else update
+
+
+def _without_checked_conditions(update: SetResourceProperties, earlier: list[Update]) -> SetResourceProperties:
+    """Let a document change both addresses: the rewrite earlier in its batch has checked the same preconditions."""
+    expected = dict(update.expected_private)
+    for name in expected.keys() & {"LeaderAddress", "TlsServerName"}:
+        own = [part for part in earlier if isinstance(part, SetResourceProperties) and part.resource == update.resource]
+        if any((name, expected[name]) in part.expected_private.items() for part in own):
+            del expected[name]
+    return replace(update, expected_private=expected)
 
 
 def _promoted_by_group(config: Config, member: Resource) -> list[Resource]:

@@ -1,46 +1,28 @@
-"""PostgreSQL Reader resource type: keeps an address for read-only clients on a node with a healthy read replica.
-
-The resource belongs in an ordinary group with the readers' address. The group then leaves a node whose replica has
-stopped, is delayed, or exceeds a limit of its lag. The resource starts nothing.
-"""
+"""PostgreSQL Reader resource type: keeps an address for read-only clients on a node with a healthy read replica."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import ClassVar, Final
+from typing import ClassVar
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
 from clussvc.model.resources.traits import Capability
-from clussvc.replication.rules.replica_lag import REPLAY_TIMEOUT_MS
+from clussvc.replication.sdk.reader import REPLAY_LIMITS, ReaderType
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.sdk.figures import read_figures
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, values_of
+from clussvc.resources.types.base import Resource, values_of
 from clussvc.resources.types.postgresql.config.changes import property_verdicts
 from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import REFUSALS, driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
-from clussvc.resources.types.postgresql.server.waiting import wait_for
-
-GRACE_MS: Final = 5_000
-"""How long a replica may be without a primary. It covers a failover of the primary, during which readers are still
-served.
-"""
-NOT_REPLICATING: Final = "the replica on this node is not replicating from a primary"
-LIMITS: Final = (
-    ("MaxReceiveLag", "receive_lag_ms", 1, "ms"),
-    ("MaxReceiveLagMB", "receive_lag_bytes", 2**20, "MB"),
-    ("MaxReplayLag", "replay_lag_ms", 1, "ms"),
-    ("MaxReplayLagMB", "replay_lag_bytes", 2**20, "MB"),
-)
-"""Each limit with the figure that it applies to, and the size and name of its unit."""
 
 
-class PostgreSQLReader(ResourceType):
+class PostgreSQLReader(ReaderType):
     """A health check of the local replica for read-only clients."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -73,15 +55,7 @@ class PostgreSQLReader(ResourceType):
             PropertyInfo(
                 name="MaxReceiveLagMB", kind="D", doc="The limit of the receive lag in MB; 0 for none.", unit="MiB"
             ),
-            PropertyInfo(
-                name="MaxReplayLag",
-                kind="D",
-                doc="The limit of the replay lag in milliseconds, by default 30000; 0 for none.",
-                unit="ms",
-            ),
-            PropertyInfo(
-                name="MaxReplayLagMB", kind="D", doc="The limit of the replay lag in MB; 0 for none.", unit="MiB"
-            ),
+            *REPLAY_LIMITS,
         ),
         looks_alive_interval_ms=1_000,
         version=3,
@@ -106,34 +80,26 @@ class PostgreSQLReader(ResourceType):
     def online(self) -> None:
         """Fail at once on a replica that is delayed or is known to lag, so that the next node is tried."""
         self._meter = LagMeter()
-        self._check_lag(self._published())
+        self.check_lag(self._published())
 
     def looks_alive(self) -> bool:
         """Check that the local server answers, and is the primary or streams within the limits."""
         # The replica has measured for longer than this resource, and needs no free connection.
-        self._check_lag(published := self._published())
+        self.check_lag(published := self._published())
         try:
             session = self._layout.connect()
         except ClusterError as error:
             if error.code not in REFUSALS:
                 raise
-            if published.get("streaming") == 0:
-                raise ClusterError("not-alive", NOT_REPLICATING) from error
+            self.check_streaming(published.get("streaming") != 0)
             return True  # The next node would be just as full or locked. The replica reports it.
         with session:
             state = ServerState.of(session.query(SERVER_STATE)[0])
-        self._check_lag(self._meter.measure(state, monotonic_ms()))
-        if state.in_recovery and not state.streaming:
-            raise ClusterError("not-alive", NOT_REPLICATING)
+        self.check_lag(self._meter.measure(state, monotonic_ms()))
+        self.check_streaming(state.streaming or not state.in_recovery)
         if state.in_recovery and state.silent:
             raise ClusterError("not-alive", "the WAL receiver on this node has stalled, so readers would see old data")
         return True
-
-    def is_alive(self) -> bool:
-        """Retry ``looks_alive`` for a grace period."""
-        return wait_for(
-            self.resource, self.looks_alive, "the server on this node was not ready for readers", limit_ms=GRACE_MS
-        )
 
     @property
     def _layout(self) -> ReplicaLayout:
@@ -142,13 +108,3 @@ class PostgreSQLReader(ResourceType):
     def _published(self) -> Figures:
         found = read_figures(figure_file(self.resource.run_folder.parent, self._layout.port))
         return found.figures if found else {}
-
-    def _check_lag(self, figures: Figures) -> None:
-        if figures.get("in_recovery") and figures.get("delay_ms"):
-            raise ClusterError("not-alive", "the replica on this node is delayed, so readers would see old data")
-        for name, figure, size, unit in LIMITS:
-            limit = int(str(self.resource.properties.get(name, REPLAY_TIMEOUT_MS if name == "MaxReplayLag" else 0)))
-            if limit and figures.get(figure, 0) > limit * size:
-                problem = f"the replica on this node lags by more than {name} ({limit} {unit})"
-                cause = " because its replay is paused" if figures.get("replay_paused") else ""
-                raise ClusterError("not-alive", f"{problem}{cause}, so readers would see old data")

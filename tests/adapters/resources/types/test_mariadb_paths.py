@@ -215,3 +215,30 @@ def test_an_adoption_does_not_empty_a_directory_of_root_into_one_of_the_user(top
         jobs.move_in(job, f"{top}/home/old")
 
     assert (top / "home/old/backups/key").exists()
+
+
+@needs(mariadbd="mariadb-server")
+def test_an_adoption_refuses_data_that_contain_another_database(top, job):
+    other = top / "home/old/OTHER"
+    (other / "run").mkdir(parents=True)
+    assert [str(other)] == jobs.check_folders(job, [str(other), f"{top}/home/old/mysql", f"{top}/absent"])
+    (problem,) = jobs.check_source(job, f"{top}/home/old", "", {"Folder": job.values["Folder"]})["problems"]
+    assert f"contains {other}" in problem
+
+
+@needs(mariadbd="mariadb-server", mbstream="mariadb-backup")
+def test_the_data_directory_is_taken_from_the_options(top, job):
+    (top / "my.cnf").write_text(f"[mariadbd]\ndatadir={top}/roots/\n")
+    with pytest.raises(UnsafePathError):
+        jobs.check_data_directory(job, f"{top}/my.cnf")
+    shutil.chown(top / "roots", "mysql")
+    assert f"{top}/roots" == jobs.check_data_directory(job, f"{top}/my.cnf")
+
+
+def test_a_rollback_restores_the_labels_as_the_user(top, job, monkeypatch):
+    (top / "restorecon").write_text(f'#!/bin/sh\necho $(id -un) "$@" >{top}/home/call; exit 1\n')
+    (top / "restorecon").chmod(0o755)
+    monkeypatch.setenv("PATH", str(top), prepend=":")
+    jobs.move_in(job, f"{top}/home/old")
+    assert "restorecon -R" in jobs.move_out(job)
+    assert f"{USER} -R {top}/home/old\n" == (top / "home/call").read_text()

@@ -35,6 +35,7 @@ DELEGATES = {
 }
 NO_SERVER = {
     *("BGP Route", "Health Check", "IP Address", "IPv6 Address", "Kernel NFS Share", "Mirrored Disk", "Network Name"),
+    "MariaDB Reader",
     *("Node Address", "PgBouncer Control", "Physical Disk", "PostgreSQL Reader", "synced_folder.py", "template.py"),
 }
 """They have no process whose exit they would have to wait for."""

@@ -15,6 +15,7 @@ DECLARE_AN_ENDPOINT = (
 """These have no connection limit that a test could lower."""
 EXEMPT = {
     "tests/postgresql/test_hardening.py": ("PostgreSQL Copy", "PostgreSQL Leader", "PostgreSQL Reader"),
+    "tests/mariadb/test_reader.py": ("MariaDB Reader",),
     "tests/mariadb/test_operation.py": ("MariaDB Primary", "MariaDB Replica"),
     "test_message_queuing.py": ("Message Trigger",),
     "checked at a private control socket": ("BGP Route", "BGP Speaker", "DHCP Service", "Network Load Balancing"),

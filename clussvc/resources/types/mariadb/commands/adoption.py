@@ -18,20 +18,24 @@ from clussvc.plugin.commands import (
     perform,
     printable,
 )
+from clussvc.plugin.operations import run_job
 from clussvc.plugin.requests import OperationRow
 from clussvc.resources.types.mariadb import requests
+from clussvc.resources.types.mariadb.values import REPLICA_TYPE
 
 DEFAULT_DATA: Final = "/var/lib/mysql"
+"""Assumed while the cluster may have nodes that cannot read the directory from the server's options."""
 
 
 @change("mariadb adopt")
 @argument("group", kinds.GROUP)
 @option("--node", kinds.NODE, "The node with the existing server.")
 @option("--address", kinds.Word("address"), "The floating IP address with its prefix length.")
-@option("--data", kinds.NodePath("directory"), f"The server's data directory; by default {DEFAULT_DATA}.")
+@option("--data", kinds.NodePath("directory"), "The server's data directory; by default the one in its options.")
 @option("--config", kinds.NodePath("file"), "The server's option file, if it is not the default one.")
 @option("--folder", kinds.NodePath("directory"), "The new directory on every node.")
 @option("--port", kinds.Number("port", 1024, 65_535), "The TCP port; by default 3306.")
+@option("--read", kinds.Word("address"), "A second address, for read-only clients.")
 @flag("--rollback", "Stop the group, move the data back to where they came from, and delete the group.")
 def adopt(
     session: Session,
@@ -42,6 +46,7 @@ def adopt(
     config: str | None,
     folder: str | None,
     port: int | None,
+    read: str | None,
     rollback: bool,
 ) -> Screen:
     """Turn an existing server into a replicated group.
@@ -52,9 +57,11 @@ def adopt(
         return perform(session, requests.roll_back_adoption(group), _summary)
     if not node or not address:
         raise UsageError("Give --node and --address.")
-    given = {"address": address, "folder": folder, "port": port, "new": "0"}
+    given = {"address": address, "folder": folder, "port": port, "read": read, "new": "0"}
     values = {name: str(value) for name, value in given.items() if value}
     creation = [api.group.create(group), *find_template("mariadb-ha").resources_for(group, values)]
+    if not data and session.level >= 4:
+        data = run_job(session.cluster, REPLICA_TYPE, "check_data_directory", node=node, config=config or "")
     return perform(session, requests.adopt(group, node, data or DEFAULT_DATA, creation, config or ""), _summary)
 
 

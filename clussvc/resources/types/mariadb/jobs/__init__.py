@@ -5,8 +5,9 @@ from __future__ import annotations
 import errno
 import pwd
 import re
+import shutil
 import stat
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.plugin import masking
@@ -23,6 +24,39 @@ MOVING: Final = "moving"
 
 
 @job()
+def check_folders(job: Job, folders: Sequence[str]) -> list[str]:
+    """Return those directories that a replica has used on this node, or that have a volume of their own."""
+    return [name for name in folders if _is_replica_folder(GuardedPath(name)) or GuardedPath(name).is_mount()]
+
+
+def _is_replica_folder(path: GuardedPath) -> bool:
+    """Distinguish the Folder of a replica from the directory of a schema, which has no subdirectories."""
+    return path.is_dir() and ((path / "run").is_dir() or (path / "data/mysql").is_dir())
+
+
+@job()
+def check_data_directory(job: Job, config: str) -> str:
+    """Return the data directory of the machine's own server, from its options or else as it was compiled."""
+    layout = Layout.of({})
+    problems = programs.installation_problems(layout)
+    if problems:
+        raise ClusterError("not-ready", "; ".join(problems))
+    data = _read_options(job, layout, config).get("datadir")
+    if not data:
+        line = re.search(r"^datadir +(/.*)", _built_in_options(job, layout), re.MULTILINE)
+        data = line[1] if line else ""
+    if not data.startswith("/"):
+        raise ClusterError("no-data", "the server's options name no absolute data directory. Name it with --data")
+    # The user may be able to edit the options, and so to name the data of somebody else.
+    GuardedPath(data).require_controlled_by(layout.user)
+    return data.rstrip("/")
+
+
+def _built_in_options(job: Job, layout: Layout) -> str:
+    return job.run([layout.program("mariadbd"), "--no-defaults", "--help", "--verbose"], user=layout.user).output
+
+
+@job()
 def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> dict[str, Any]:
     """Examine the existing server. Return problems, warnings, and the properties of its replica."""
     source = GuardedPath(data)
@@ -35,7 +69,7 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
     if layout.user == "root":
         raise ClusterError("not-ready", f"{source} belongs to root. Give it to the server's user")
     options = _read_options(job, layout, config)
-    built_in = job.run([layout.program("mariadbd"), "--no-defaults", "--help", "--verbose"], user=layout.user).output
+    built_in = _built_in_options(job, layout)
     if "collation_server" not in options and (
         default := re.search(r"^character-set-server +(\w+)", built_in, re.MULTILINE)
     ):
@@ -72,6 +106,9 @@ def _read_options(job: Job, layout: Layout, config: str) -> dict[str, str]:
 def _location_problems(source: GuardedPath, layout: Layout) -> list[str]:
     if source.resolve().is_relative_to(layout.folder.resolve()):
         return [f"{layout.folder} contains {source}. Give --folder with a new directory"]
+    for entry in _contents(source, layout):
+        if not entry.is_symlink() and _is_replica_folder(entry):
+            return [f"{source} contains {entry}, the Folder of another database. Move that out of it first"]
     if _mount_of(layout.folder) != _mount_of(source):
         return [f"{layout.folder} is on another file system. Give --folder with a new directory in {_mount_of(source)}"]
     return []
@@ -121,12 +158,12 @@ def check_origin(job: Job) -> str:
 
 
 @job(exclusive=True)
-def move_out(job: Job) -> None:
-    """Move the data back to their former directory, also after half of a move."""
+def move_out(job: Job) -> str:
+    """Move the data back to their former directory, also after half of a move. Return what remains to be done."""
     layout = Layout.of(job.values)
     source, moving = _origin(layout), layout.folder / MOVING
     if source is None:
-        return
+        return ""
     if layout.has_data:
         _require_stopped(layout.data)
         layout.data.rename(moving)
@@ -136,7 +173,18 @@ def move_out(job: Job) -> None:
             (moving / name).unlink(missing_ok=True)
         _move_contents(moving, source, layout)
         moving.rmdir()
+    advice = _restore_labels(job, source, layout)
     (layout.folder / ORIGIN).unlink()
+    return advice
+
+
+def _restore_labels(job: Job, data: GuardedPath, layout: Layout) -> str:
+    """Give the files the SELinux labels that the distribution's confined server needs. A rename keeps the old ones."""
+    program = shutil.which("restorecon") or shutil.which("/usr/sbin/restorecon")
+    if program is None:
+        return ""
+    done = job.run([program, "-R", data], user=layout.user)  # The owner of a file may relabel it.
+    return f"Some SELinux labels were not restored, so first run: restorecon -R {data}" if done.status else ""
 
 
 def _origin(layout: Layout) -> GuardedPath | None:

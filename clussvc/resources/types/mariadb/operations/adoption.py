@@ -25,6 +25,7 @@ from clussvc.plugin.operations import (
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
 
+READER_TYPE: Final = "MariaDB Reader"
 BAD_ARGUMENT: Final = 87
 INSTANCES_GONE_S: Final = 300
 
@@ -43,8 +44,26 @@ class Creation:
             raise Failed(BAD_ARGUMENT, problem, "bad-argument")
         (replica,) = replicas
         self.names = {"group": group, "replica": replica.argument("name"), "replicas": replica.argument("group")}
+        for reader in (change for change in resources if change.argument("type") == READER_TYPE):
+            if reader.argument("group") in groups:
+                self.names |= {"reader": reader.argument("name"), "readers": reader.argument("group")}
         private = {assignment["name"]: assignment["text"] for assignment in replica.argument("private") or ()}
         self.values = {name: private[name] for name in ("Folder", "Port", "ProgramFolder") if name in private}
+
+
+def _groups_of(names: Mapping[str, Any]) -> list[str]:
+    """Return the groups of the database, in the order in which they stop."""
+    return [names[key] for key in ("readers", "group", "replicas") if key in names]
+
+
+def _folders(cluster: Cluster, type_name: str) -> list[tuple[Mapping[str, Any], str]]:
+    """Return the resources of a type, each with its Folder."""
+    folders: list[tuple[Mapping[str, Any], str]] = []
+    for resource in cluster.call(api.resource.status()):
+        if resource["type"] == type_name:
+            rows = cluster.call(api.resource.private(resource["name"]))
+            folders += [(resource, str(row["value"])) for row in rows if row["name"] == "Folder"]
+    return folders
 
 
 def plan_adoption(cluster: Planner, group: str, node: str, data: str, creation: list[Change], config: str = "") -> Plan:
@@ -52,7 +71,7 @@ def plan_adoption(cluster: Planner, group: str, node: str, data: str, creation: 
     if not data.startswith("/") or not (config or "/").startswith("/"):
         raise Failed(BAD_ARGUMENT, "Give --data and --config as absolute paths.", "bad-argument")
     created = Creation(group, creation)
-    for name in (group, created.names["replicas"]):
+    for name in _groups_of(created.names):
         cluster.lock("group", name)
     cluster.call(api.configuration.suppose(created.changes))
     node = cluster.call(api.node.status(node))[0]["name"]
@@ -75,6 +94,9 @@ def _check(cluster: Cluster, created: Creation, node: str, data: str, config: st
     """Check the data and all nodes, and return what was found about the server. Raises Failed with all problems."""
     source = run_job(cluster, REPLICA_TYPE, "check_source", node=node, data=data, config=config, given=created.values)
     problems = [f"{node}: {problem}." for problem in source["problems"]]
+    for replica, folder in _folders(cluster, REPLICA_TYPE):
+        if f"{folder}/".startswith(data.rstrip("/") + "/"):
+            problems.append(f"{data} contains the Folder of {replica['name']}. Give that resource another one first.")
     for other in cluster.call(api.node.status()):
         name = other["name"]
         if other["state"] != "Up":
@@ -104,6 +126,8 @@ def create_groups(run: Run, _: None) -> None:
     if not state.get("created"):
         values = [assigned(name, value) for name, value in state["values"].items() if value]
         changes = Creation(state["group"], run.arguments["creation"]).changes
+        if "reader" in state and "User" in state["values"]:
+            changes.append(api.resource.set_private(state["reader"], [assigned("User", state["values"]["User"])], []))
         run.change_many([*changes, api.resource.set_private(state["replica"], values, [])], created=True)
 
 
@@ -111,7 +135,7 @@ def delete_groups(run: Run, _: None) -> None:
     """Delete the groups, which are offline."""
     if not run.state.get("created"):
         return
-    for group in (run.state["group"], run.state["replicas"]):
+    for group in _groups_of(run.state):
         if any(row["name"] == group for row in run.call(api.group.status())):
             _delete_group(run, group)
 
@@ -140,7 +164,9 @@ def move_data_in(run: Run, _: None) -> None:
 def move_data_out(run: Run, _: None) -> None:
     """Move the data back to where they came from."""
     state = run.state
-    run_job(run, state["replica"], "move_out", node=state["node"])
+    advice = run_job(run, state["replica"], "move_out", node=state["node"])
+    if advice:
+        run.save(advice=advice)
 
 
 def start_primary(run: Run, _: None) -> None:
@@ -160,7 +186,7 @@ def _start(run: Run, change: Change, group: str) -> None:
 
 def stop_groups(run: Run, _: None) -> None:
     """Stop the primary, and then the servers."""
-    for group in (run.state["group"], run.state["replicas"]):
+    for group in _groups_of(run.state):
         run.change(api.group.offline(group))
         waits.require(waits.wait_for(run, "group offline", [group], None), "", "not-offline")
 
@@ -170,6 +196,8 @@ def start_replicas(run: Run, _: None) -> None:
     state = run.state
     run.progress("Cloning the other replicas...")
     _start(run, api.group.online(state["replicas"]), state["replicas"])
+    if "readers" in state:
+        run.change(api.group.online(state["readers"]))
     summary = f"{state['group']} is online on {state['node']}. Its data are now in {state['target']}."
     run.set_result(summary=summary, group=state["group"], node=state["node"], data=state["target"])
 
@@ -187,13 +215,25 @@ def plan_rollback(cluster: Planner, group: str) -> Plan:
     if not data:
         problem = f"{group} is not online on the node on which it was adopted. Move it there, and repeat this."
         raise Failed(1, problem, "not-online")
+    names = {"group": group, "replica": row["name"], "replicas": row["group"]}
     effect = f"{group} would be deleted, and its data on {node} would return to {data}."
+    readers = _read_group(cluster, row["name"])
+    if readers:
+        cluster.lock("group", readers)
+        names["readers"] = readers
+        effect += f" {readers} would be deleted too."
     return Plan(
         description=f"rollback of the adoption of {group}",
         steps=[(step, None) for step in (stop_adopted, return_data, forget_adopted)],
-        state={"group": group, "replica": row["name"], "replicas": row["group"], "node": node, "data": data},
+        state={**names, "node": node, "data": data},
         risks=[effect],
     )
+
+
+def _read_group(cluster: Cluster, replica: str) -> str:
+    """Return the group of the database's read address, or ""."""
+    own = [folder for row, folder in _folders(cluster, REPLICA_TYPE) if row["name"] == replica]
+    return next((row["group"] for row, folder in _folders(cluster, READER_TYPE) if folder in own), "")
 
 
 def _primary_of(cluster: Cluster, group: str) -> Mapping[str, Any]:
@@ -213,7 +253,7 @@ def stop_adopted(run: Run, _: None) -> None:
 
 def restart_adopted(run: Run, _: None) -> None:
     """Start the database again."""
-    run.change_many([api.group.online(run.state["replicas"]), api.group.online(run.state["group"])])
+    run.change_many([api.group.online(group) for group in reversed(_groups_of(run.state))])
 
 
 def return_data(run: Run, _: None) -> None:
@@ -230,6 +270,8 @@ def forget_adopted(run: Run, _: None) -> None:
         f"The database is in {state['data']} on {state['node']} again, with all commits. Start it as you did before."
         " The other nodes keep their copies."
     )
+    if "advice" in state:
+        summary += f" {state['advice']}"
     run.set_result(summary=summary, node=state["node"], data=state["data"])
 
 

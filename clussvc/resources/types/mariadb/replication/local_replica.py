@@ -30,6 +30,7 @@ from clussvc.resources.types.mariadb.replication.source import ReplicationSource
 from clussvc.resources.types.mariadb.server import demotion, settings
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
+from clussvc.resources.types.mariadb.server.upgrade import upgrade_if_needed
 
 ELECTION_WAIT_S: Final = 3.0
 """How long a crashed primary waits for a successor before it recovers as if it were to be the primary again."""
@@ -182,6 +183,7 @@ class LocalReplica:
             raise ClusterError("start-failed", self._describe_exit())
         server.settle()
         self._crash_check.conclude(server, is_truncated=truncate)
+        upgrade_if_needed(resource, server)
         self._inspector = Inspector(resource, server, self._crash_check)
         self._inspector.start()
         self.layout.primary_mark.unlink(missing_ok=True)

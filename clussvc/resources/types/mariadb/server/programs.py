@@ -32,7 +32,8 @@ def version_problem(version: str) -> str:
         return f"the server is not MariaDB ({version.strip()}); MySQL and Percona Server are not supported"
     major, minor, patch = map(int, number.groups())
     if (major, minor) < min(_OLDEST) or patch < _OLDEST.get((major, minor), 0):
-        return f"MariaDB {number[0]} is too old; install 10.11.9, 11.4.3 or a later release"
+        package = package_hint(PACKAGES["mariadbd"])
+        return f"MariaDB {number[0]} is too old; install 10.11.9, 11.4.3 or a later release of {package}"
     return ""
 
 

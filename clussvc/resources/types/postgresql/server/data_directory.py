@@ -45,6 +45,10 @@ REMEDIES: Final = {
 PORT_REMEDY: Final = "stop it (for the distribution's server: systemctl disable --now postgresql), or set another Port"
 RECOVERY_BYTES_MIN: Final = 32 << 20
 """Two WAL segments."""
+_INITIAL_LINES: Final = {
+    "pg_hba.conf": "\n# Password logins from the networks of the nodes.\nhost all all samenet scram-sha-256\n",
+    "postgresql.conf": "\n# The cluster writes the log to the resource's LogFile.\nlogging_collector = off\n",
+}
 _RECOVERY_FAILED: Final = "due to startup process failure"
 """After a failed recovery this is in the server's last line but one. Earlier lines can be from earlier runs."""
 _CLIENT_REFUSED: Final = re.compile(r"FATAL: +the database system is |DETAIL: +Consistent recovery state")
@@ -273,10 +277,11 @@ def initdb(
             raise ClusterError(
                 "not-initialised", f"no database could be created in {directory}: {failure_reason(done.output)}"
             )
-        with (new / "pg_hba.conf").open("a") as rules:
-            rules.write("\n# Password logins from the networks of the nodes.\nhost all all samenet scram-sha-256\n")
-            rules.flush()
-            os.fsync(rules.fileno())
+        for name, lines in _INITIAL_LINES.items():
+            with (new / name).open("a") as file:
+                file.write(lines)
+                file.flush()
+                os.fsync(file.fileno())
         if mark is not None and is_empty(directory):
             mark(new)
         new.replace(directory)  # The kernel refuses this if the directory is not empty.

@@ -11,6 +11,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Process, Resource, text_property
+from clussvc.resources.types.postgresql.server import log_collector
 
 LOG_FILE: Final = PropertyInfo(
     name="LogFile",
@@ -24,7 +25,12 @@ _APPEND: Final = 'umask 027; exec "$@" >>"$0" 2>&1'
 
 
 def log_file_of(values: Mapping[str, PropertyValue]) -> ExternalLog | None:
-    """Return LogFile, if it is set."""
+    """Return the file of the logging collector if it is on and the values locate the data, or else LogFile."""
+    data = f"{values['Folder']}/data" if values.get("Folder") else str(values.get("DataFolder") or "")
+    if data.startswith("/"):
+        collected = log_collector.current_file(GuardedPath(data), str(values.get("User") or "postgres"))
+        if collected is not None:
+            return ExternalLog("file", str(collected))
     path = str(values.get(LOG_FILE.name) or "").strip()
     return ExternalLog("file", path) if path else None
 
@@ -36,10 +42,13 @@ class ServerLog:
         self._resource = resource
         self._path = ""
         self._user = ""
+        self._data: GuardedPath | None = None
 
     def start(self, argv: Sequence[str], user: str) -> Process:
         """Start the server as a process that is not essential. An unusable LogFile only causes a warning."""
         self._user = user
+        self._data = GuardedPath(argv[argv.index("-D") + 1])
+        log_collector.forget_files(self._data)
         self._path = text_property(self._resource, "LogFile")
         if self._path and (problem := self._problem(user)):
             self._resource.raise_warning("log", f"LogFile cannot be written: {problem}")
@@ -50,7 +59,10 @@ class ServerLog:
         return self._resource.start_process([*prefix, *argv], user=user, essential=False)
 
     def tail(self) -> str:
-        """Return the end of the server's output."""
+        """Return the end of the output of a server that has exited."""
+        collected = log_collector.last_messages(self._data, self._user, TAIL_BYTES) if self._data else ""
+        if collected:
+            return collected
         if not self._path:
             return self._resource.last_output()
         try:

@@ -105,7 +105,8 @@ def replicated_postgresql(site):
 
 def replicated_mariadb(site):
     settings = ("innodb_log_file_size=4M", "innodb_buffer_pool_size=16M")
-    return replicated(site, "MariaDB Replica", "MariaDB Primary", Settings=settings)
+    replica, primary = replicated(site, "MariaDB Replica", "MariaDB Primary", Settings=settings)
+    return [replica, primary, resource(site, "MariaDB Reader", Folder=replica.private["Folder"])]
 
 
 def mariadb(site):
@@ -274,7 +275,10 @@ POSTGRESQL = {
 }
 MARIADB = {
     "mariadb-ha": Case(
-        covers=("MariaDB Replica", "MariaDB Primary"), user="mysql", make=replicated_mariadb, programs=("mariadbd",)
+        covers=("MariaDB Replica", "MariaDB Primary", "MariaDB Reader"),
+        user="mysql",
+        make=replicated_mariadb,
+        programs=("mariadbd",),
     ),
     "mariadb": Case(covers=("mariadb",), user="mysql", make=mariadb, programs=("mariadbd",)),
 }

@@ -506,3 +506,20 @@ def test_a_stop_finishes_one_archive_file_and_leaves_the_backlog(driver: Driver,
     assert ResourceState.ONLINE is driver.online(wanted, epoch=2).state, log_text(driver)
     wait_until(lambda: all((folder / name).exists() for name in backlog), "the backlog is archived")
     stop(driver, wanted, epoch=2)
+
+
+@pytest.mark.parametrize("destination", ["stderr", "csvlog", "jsonlog"])
+def test_failures_are_explained_with_the_logging_collector_on(driver: Driver, folder: Path, destination: str) -> None:
+    settings = folder / "data/postgresql.auto.conf"
+    settings.write_text(f"logging_collector = on\nlog_destination = {destination}\n")
+    wanted = database(folder, DataFolder=f"{folder}/data")
+    assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
+    stop(driver, wanted)
+    assert "ready to accept connections" in Path(TYPE.external_log(wanted.private).name).read_text()
+
+    for segment in folder.glob("data/pg_wal/0*"):
+        segment.unlink()
+    assert "valid checkpoint" in driver.online(wanted, epoch=2).detail
+
+    (folder / "data/current_logfiles").write_text(f"stderr {__file__}\n")
+    assert TYPE.external_log(wanted.private) is None
