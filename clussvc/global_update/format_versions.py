@@ -148,6 +148,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "AdoptDefaults": 16,
     "ReportAutonomousRun": 16,
     "EndWaits": 16,
+    "CancelMove": 16,
 }
 """The format version that introduced each later update, by tag."""
 

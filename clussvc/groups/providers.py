@@ -20,6 +20,7 @@ from clussvc.resource_manager.dependency import graph_of, is_optional, providers
 from clussvc.resource_manager.known_types import find_type, has_capability, is_disk, type_of
 from clussvc.resource_manager.paths.implied import (
     members_with_implied,
+    mounts_among,
     with_implied,
 )
 
@@ -175,3 +176,11 @@ def _public_values(config: Config, provider: Resource, node: NodeId) -> dict[str
 
 def _items(value: PropertyValue) -> tuple[object, ...]:
     return value if isinstance(value, tuple) else (value,)
+
+
+def host_mounts(config: Config, resource: Resource) -> list[str]:
+    """Return the RequiredMounts that a standby node must have: those that no disk of the cluster provides."""
+    if not resource.required_mounts:
+        return []
+    managed = {str(mount.path) for mount in mounts_among(config, list(config.resources.values())).values()}
+    return [point for point in resource.required_mounts if point.rstrip("/") not in managed]

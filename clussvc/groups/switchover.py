@@ -47,6 +47,11 @@ def _records(config: Config, primary: Resource, kind: type[Record]) -> dict[Node
     return records
 
 
+def last_reports(config: Config, primary: Resource) -> dict[NodeId, ReplicaReport]:
+    """Return the reports of the replicas, including those that have stopped since."""
+    return _records(config, primary, ReplicaReport)
+
+
 def running_reports(config: Config, primary: Resource) -> dict[NodeId, ReplicaReport]:
     """Return the reports of the replicas that are online."""
     reports = _records(config, primary, ReplicaReport)
@@ -78,11 +83,16 @@ def is_forced(config: Config, primary: Resource, node: NodeId) -> bool:
 
 
 def broken_replication(config: Config, primary: Resource, node: NodeId) -> str | None:
-    """Return the reason if the node's replica reports that it does not replicate."""
+    """Return the reason if the node's replica reports that it does not replicate, or cannot be reached."""
     report = running_reports(config, primary).get(node)
-    if report is None or not report.problem:
+    if report is None or not (report.problem or report.unreachable):
         return None
-    return f"the replica on {config.node_name(node)} does not replicate ({report.problem})"
+    subject = f"the replica on {config.node_name(node)}"
+    if not report.problem:
+        return f"{subject} accepts no new connection ({report.unreachable})"
+    if report.backlog_ms:
+        return f"{subject} has yet to apply {report.backlog}, and {report.problem}"
+    return f"{subject} does not replicate ({report.problem})"
 
 
 def data_obstacle(
@@ -246,4 +256,5 @@ def replica_view(config: Config, primary: Resource, node: NodeId) -> ReplicaView
         was_primary=last_node == node,
         unproven=unproven,
         proofs=proofs,
+        is_serving=primary.state in _SERVING and config.groups[primary.group].owned == node,
     )

@@ -448,6 +448,7 @@ class Resource:
     retry_period_on_failure_ms: int | None = None
     """None lets the owner choose the backoff; see :mod:`clussvc.resource_manager.restart_policy`."""
     pending_timeout_ms: int = 180_000
+    required_mounts: tuple[str, ...] = ()
     alternatives: tuple[tuple[ResourceId, ...], ...] = ()
     """Alternative sets of dependencies, of which one must be fully online. A dependency that is in no set is always
     required.

@@ -103,7 +103,7 @@ class ResourceSpec:
     base_name: str = ""
     """The resource name without the instance number. If empty, it equals ``name``."""
     providers: tuple[ProviderSpec, ...] = ()
-    """The direct and indirect dependencies, nearest first, and then the :func:`secret_names_entry`."""
+    """The direct and indirect dependencies, nearest first, and then the entries without a type; see below."""
     maintenance: bool = False
     """Maintenance mode: while the resource is online, failures are logged but not reported."""
     checkpoints: tuple[CheckpointSpec, ...] = ()
@@ -135,6 +135,16 @@ class ResourceSpec:
     def secret_names(self) -> tuple[str, ...]:
         """The case-folded names of the private properties that are marked or declared secret."""
         return tuple(name for entry in self.providers if not entry.type for name in entry.private)
+
+    @property
+    def required_mounts(self) -> tuple[str, ...]:
+        """The mount points that the resource needs."""
+        return tuple(entry.name for entry in self.providers if entry.name and not entry.type)
+
+
+def mount_entries(points: Collection[str]) -> tuple[ProviderSpec, ...]:
+    """Return the entries that carry ``required_mounts``, in the manner of :func:`secret_names_entry`."""
+    return tuple(ProviderSpec(name=point, type="", private={}) for point in sorted(points))
 
 
 def secret_names_entry(names: Collection[str]) -> tuple[ProviderSpec, ...]:

@@ -58,9 +58,9 @@ PROPERTY_NAME_LENGTH_MAX = 255
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
 
-StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag"]
+StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag", "paths"]
 """How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, as seconds with -1 for
-``auto`` and -2 for ``measured``, as a Timing, or as one of the strings ``0``, ``1`` and ``auto``.
+``auto`` and -2 for ``measured``, as a Timing, as one of the strings ``0``, ``1`` and ``auto``, or as absolute paths.
 """
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
@@ -560,6 +560,15 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         default=1,
         level=2,
     ),
+    PropertyDef(
+        name="RequiredMounts",
+        kind="M",
+        attribute="required_mounts",
+        default=(),
+        form="paths",
+        level=4,
+        doc="Mount points without which the resource neither starts nor keeps running, from its next start.",
+    ),
     _SECRETS,
 )
 
@@ -699,6 +708,9 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
             return ()
         if not isinstance(values, tuple) or not all(isinstance(item, str) for item in values):
             return BadValue(reason=Message("{value!r} is not a list of strings", "not-list-strings", value=value))
+        for path in values if definition.form == "paths" else ():
+            if not path.startswith("/") or min(path) < " ":
+                return BadValue(reason=f"{path!r} is not an absolute path")
         return values if _bytes_of(values) <= PROPERTY_BYTES_MAX else _too_long()
     if not isinstance(value, str):
         return BadValue(reason=Message("{value!r} is not a string", "not-string", value=value))

@@ -34,6 +34,8 @@ from clussvc.monitor.resource_slot import (
     TypeInstance,
     TypeRegistry,
 )
+from clussvc.monitor.volumes.data_volume import data_volume
+from clussvc.monitor.volumes.required_mounts import await_required_mounts, check_required_mounts
 from clussvc.resources.sdk.errors import describe_error
 from clussvc.resources.sdk.property_bag import plain_text
 from clussvc.resources.sdk.space import SpaceWatch, outside_disks
@@ -131,18 +133,24 @@ class EntryPoints:
         slot.entry_lock, slot.is_primary, slot.upstream, slot.score_due_ms = threading.Lock(), False, None, 0
         slot.query_lock, slot.is_reporting = threading.Lock(), False
         slot.handle.wait_for_exits()
+        await_required_mounts(slot)
         self._checkpoints.restore(slot)
         instance = self.open(slot) if instance is None else instance
         instance.check_again()
         self._stop_unmanaged_service(slot, instance)
         if reporter := new_reporter(slot):
             reporter.announce_start()
+        volume = data_volume(slot)
+        if volume is not None:
+            volume.await_mount()
         instance.online()
         if not _has_started(slot, instance):
             unexplained = "online succeeded, but is_alive returned false immediately afterwards"
             raise ClusterError("not-alive", slot.handle.explain_failure() or unexplained)
         if reporter:
             reporter.start()
+        if volume is not None:
+            volume.watch()
         self._checkpoints.watch(slot)
         slot.check_space = _space_check(slot, instance)
         slot.poll_timeout_ms = _poll_timeout_ms(instance)
@@ -289,6 +297,7 @@ class EntryPoints:
             if not turn.acquire(blocking=False):
                 return True  # A promotion or demotion is running, which has its own timeout.
             try:
+                check_required_mounts(slot)
                 if slot.check_space is not None:
                     slot.check_space()
                 if slot.spec.copies:

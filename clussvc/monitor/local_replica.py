@@ -14,6 +14,9 @@ from clussvc.model.states import ResourceState
 from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.resource_slot import ResourceSlot, TypeInstance
+from clussvc.replication.rules.takeover import Backlog
+from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.signatures import has_parameters
 
 
 class RunningReplica:
@@ -52,6 +55,15 @@ class RunningReplica:
     def replication_position(self) -> str | None:
         with self._slot.entry_lock:
             return self._instance().replication_position()
+
+    def hasten_replay(self) -> Backlog | None:
+        with self._slot.entry_lock:
+            instance = self._instance()
+            if self._slot.is_primary or not isinstance(instance, ResourceType):
+                return None
+            if self._slot.spec.leader is not None:
+                self._slot.upstream = None  # The last call of an abandoned promotion may come after ``follow``.
+            return instance.hasten_replay() if has_parameters(instance.hasten_replay) else None
 
     def promote(self) -> None:
         with self._slot.entry_lock:

@@ -9,6 +9,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.replication.replica_type import RebuildableType
 from clussvc.replication.restore_tests import scratch
 from clussvc.replication.restore_tests.contract import RestoreTestable
+from clussvc.replication.sdk.rebuild_mark import rebuild_mark
 from clussvc.resources.sdk.jobs import Job, job
 from clussvc.resources.types.catalogue import TypeCatalogue
 
@@ -34,8 +35,15 @@ def inspect_kept(context: Job) -> list[dict[str, Any]]:
 
 @job(exclusive=True)
 def set_aside(context: Job, label: str) -> None:
-    """Keep the data of the stopped replica."""
-    _type_of(context).set_data_aside(context.values, label)
+    """Keep the data of the stopped replica, and let it rebuild them on the present volume."""
+    kind = _type_of(context)
+    kind.set_data_aside(context.values, label)
+    try:
+        mark = rebuild_mark(kind.data_directory(context.values))
+    except ClusterError:
+        return  # Its data are in several places, whose volumes are not recorded.
+    mark.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+    mark.touch()
 
 
 @job(exclusive=True, limit_s=0)

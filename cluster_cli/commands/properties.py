@@ -333,7 +333,8 @@ WRITABLE: Final = {
     "SoftDependencies SoftLocalDependencies NodeConditions PreferredSite SiteFailover SecretProperties "
     "MinHealthyTime RecoveryTime QuorumRequired",
     "resource": "Description SeparateMonitor PersistentState LooksAlivePollInterval IsAlivePollInterval RestartAction "
-    "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled SecretProperties",
+    "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled RequiredMounts "
+    "SecretProperties",
     "fence": "Description Action Order Timeout Verify Enabled SecretProperties",
 }
 """The common properties that can be given at creation, when there is no object to query yet.

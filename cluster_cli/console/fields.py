@@ -74,6 +74,7 @@ _LABELS: Final = {
     "RestartPeriod": "Period for counting restarts",
     "RetryPeriodOnFailure": "Wait before retrying",
     "PendingTimeout": "Start and stop timeout",
+    "RequiredMounts": "Required mount points",
 }
 """Readable names of common properties, which are shown beside their real names."""
 

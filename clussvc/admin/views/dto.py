@@ -20,6 +20,7 @@ from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
+from clussvc.groups.switchover import last_reports
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.aliases import aliases_of
@@ -289,6 +290,9 @@ def _add_replication(row: ResourceRow, config: Config, resource: Resource) -> No
     history = resource.history
     if resource.in_step:
         row["in_step"] = names_of(config, resource.in_step)
+        unproven = tuple(node for node, report in last_reports(config, resource).items() if report.unproven)
+        if unproven:
+            row["unproven"] = names_of(config, unproven)
     if resource.standings:
         row["copies"] = [*map(encoded, resource.standings)]
     if history and history.position:

@@ -43,6 +43,7 @@ from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, REL
 from clussvc.nlb.balancers import host_warnings_of
 from clussvc.patching.report import patch_advice
 from clussvc.recovery.fencing import patience_ms
+from clussvc.replication.rules.takeover import TAKEOVER_CODES
 from clussvc.resource_manager import check_policy
 from clussvc.resource_manager.alternatives import is_idle, permits_group, without_spares
 from clussvc.resource_manager.checkpoints import unsaved_warnings
@@ -55,7 +56,7 @@ from clussvc.resource_manager.paths.implied import (
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
-_WARNING_CODES = (*CONDITION_CODES, *DATA_CODES, "disk-space", "disk-paths")
+_WARNING_CODES = (*CONDITION_CODES, *TAKEOVER_CODES, *DATA_CODES, "disk-space", "disk-paths")
 """The warnings whose key is also the code of their problem."""
 
 
@@ -371,7 +372,7 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
             summary = f"{name} has a warning on {owner}"
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
             code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
-            concerns_data = code in (DURABILITY, *DATA_CODES)
+            concerns_data = code in (DURABILITY, *TAKEOVER_CODES, *DATA_CODES)
             affected = listed_name(config, _serving_group(config, resource) if concerns_data else group)
             level = Level.FAIL if text in unsaved_warnings(resource).values() else Level.WARNING
             if code == CANNOT_COMMIT:

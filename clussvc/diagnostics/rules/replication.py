@@ -20,7 +20,7 @@ from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.groups.promotion import lacking_data, not_a_candidate
-from clussvc.groups.switchover import broken_replication
+from clussvc.groups.switchover import broken_replication, running_reports
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
@@ -30,6 +30,7 @@ from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.resources.switchover import ReplicaReport
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
 from clussvc.patching.report import patch_advice
@@ -60,7 +61,7 @@ class Replica:
     candidate: bool | None = None
     """Whether its promotion score and its replication permit a promotion; None if neither is known."""
     lag_bytes: int | None
-    """How much the primary has written that the replica has not received; None if unknown."""
+    """How much the primary has written that the replica has not received, or is late to apply; None if unknown."""
     lag_ms: int | None
     """The time from the first to the last of those writes."""
     status: str
@@ -147,6 +148,8 @@ def _service(config: Config, primary: Resource, instances: list[Resource], figur
     owners = {config.groups[each.group].owned: each for each in instances}
     nodes = [each for each in possible_nodes(config, base.group) if each in owners or None in owners]
     replicas = (_replica(config, acting, config.nodes[key], owners.get(key), excluded.get(key, "")) for key in nodes)
+    reports = running_reports(config, primary)
+    replicas = (_with_backlog(replica, reports.get(replica.node.id)) for replica in replicas)
     return Replication(
         primary=primary,
         replica=base,
@@ -184,6 +187,9 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         lag_bytes = max(newest.fitness - own.fitness, 0)
         if current:
             lag_ms = max(newest.until_ms - own.until_ms, 0) if lag_bytes else 0
+    status = own.words if own is not None and current else ""
+    if status and owner is None and own is not None and own.until_ms:
+        status = "waits for a primary"  # The text is that of the last primary.
     return Replica(
         node=node,
         resource=resource,
@@ -192,9 +198,21 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         candidate=candidate,
         lag_bytes=lag_bytes,
         lag_ms=lag_ms,
-        status=own.words if own is not None and current else "",
+        status=status,
         exclusion="" if node.id == owner else exclusion or (SPARE if is_spare_now else ""),
         figures={},
+    )
+
+
+def _with_backlog(replica: Replica, report: ReplicaReport | None) -> Replica:
+    """Add what the replica has received but not applied. It also reports that while there is no primary."""
+    if report is None or not report.backlog or replica.role != REPLICA:
+        return replica
+    lag_bytes = max(replica.lag_bytes or 0, report.backlog_bytes)
+    lag_ms = max(replica.lag_ms or 0, report.backlog_ms)
+    status = "; it ".join(filter(None, (replica.status, f"has yet to apply {report.backlog}")))
+    return replace(
+        replica, lag_bytes=lag_bytes, lag_ms=lag_ms, replay_lag_bytes=lag_bytes, replay_lag_ms=lag_ms, status=status
     )
 
 

@@ -56,6 +56,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.ClearFailures: groups.clear_failures,
     updates.OfflineGroup: groups.offline_group,
     updates.AllowStart: constraints.allow_start,
+    updates.CancelMove: ownership.cancel_move,
     updates.GroupReleased: ownership.group_released,
     updates.CreateResource: resources.create_resource,
     updates.DeleteResource: resources.delete_resource,

@@ -25,7 +25,14 @@ from clussvc.global_update.result import (
     with_groups,
     with_node,
 )
-from clussvc.global_update.updates import AssignGroup, DenyFailover, GroupReleased, MoveGroup, RequestFailover
+from clussvc.global_update.updates import (
+    AssignGroup,
+    CancelMove,
+    DenyFailover,
+    GroupReleased,
+    MoveGroup,
+    RequestFailover,
+)
 from clussvc.model.config import Config, FailoverRequest, Group, Move, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
@@ -93,6 +100,34 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
             subject=group.name,
             because=update.because,
             node=config.node_name(group.owned) if group.owned is not None else "",
+        ),
+    )
+
+
+def cancel_move(config: Config, update: CancelMove) -> Result:
+    """Keep a group on its owner. An owner that has already stopped everything still releases it (rule R1)."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    move = group.move
+    if group.owned is None or group.epoch != update.epoch or move is None or move.to != update.to:
+        return stale(f"that move of group {group.name!r} is over")
+    if move.cause not in (MoveCause.ADMIN, MoveCause.FAILBACK) or config.nodes[group.owned].stopping:
+        return stale(f"group {group.name!r} has to move")
+    if check_can_own(config, group, group.owned, allow_paused=True) is not None:
+        leaving = with_pending_move(group, None, MoveCause.OWNERS_CHANGED, update.because)
+        return Accepted(config=with_groups(config, [leaving]))
+    owner = config.node_name(group.owned)
+    because = f"its move was cancelled, because {update.because}"
+    return Accepted(
+        config=with_groups(config, [replace(group, move=None, moved_by_hand=False, placed_because=because)]),
+        records=event_records(
+            "group.placed",
+            f"Group {group.name} stays on {owner}: {because}.",
+            kind="group",
+            subject=group.name,
+            because=update.because,
+            node=owner,
         ),
     )
 

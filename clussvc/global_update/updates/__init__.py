@@ -95,6 +95,7 @@ from clussvc.global_update.updates.operations import (
 from clussvc.global_update.updates.ownership import (
     AllowStart,
     AssignGroup,
+    CancelMove,
     DenyFailover,
     GroupReleased,
     MoveGroup,
@@ -229,6 +230,7 @@ Update = (
     | GroupReleased
     | RequestFailover
     | DenyFailover
+    | CancelMove
     | AllowStart
     | SetQuorum
     | ReportQuorumAccess

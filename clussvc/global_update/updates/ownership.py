@@ -83,3 +83,15 @@ class DenyFailover:
     epoch: int
     because: str
     halt: bool
+
+
+@tagged("CancelMove")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CancelMove:
+    """Withdraw the pending move of a group that its owner has not released."""
+
+    group: GroupId
+    epoch: int
+    to: NodeId | None
+    """The target of that move."""
+    because: str

@@ -40,6 +40,7 @@ from clussvc.groups.promotion import primary_address, replica_context
 from clussvc.groups.providers import providers_of, with_short_ttl
 from clussvc.groups.start_causes import StartCauses
 from clussvc.groups.switchover import awaits_demotion
+from clussvc.groups.takeover import awaits_test
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -51,6 +52,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
     TakeOffline,
     TerminateResource,
+    mount_entries,
     secret_names_entry,
 )
 from clussvc.model.resources.replicas import MirrorView, Primary
@@ -358,6 +360,7 @@ class OwnedGroups:
             if old is None or local is None:
                 continue
             is_same = (old.maintenance, old.pending_timeout_ms) == (resource.maintenance, resource.pending_timeout_ms)
+            is_same = is_same and old.required_mounts == resource.required_mounts
             if is_same and old.effective_private == resource.effective_private:
                 continue
             if old.pinned and resource.restarting:
@@ -638,6 +641,7 @@ class OwnedGroups:
 
     def _step_group(self, config: Config, group: Group, now_ms: int, ready: MonitorReady) -> Step:
         outlasts = bool(stopping_dependents(config, group)) or awaits_demotion(config, group)
+        outlasts = outlasts or awaits_test(config, group)
         outlasts = outlasts and group.id not in self.detached
         if outlasts:
             self._outlasting.add(group.id)
@@ -762,6 +766,9 @@ class OwnedGroups:
         parallel = config.groups[resource.group].instance_of
         limit_ms = suspension_limit_ms(config, config.groups[resource.group])
         secret_names = marked_names(config, resource).intersection(map(str.casefold, private))
+        # A primary resource may create the data of its replica.
+        mounts = {point for user in (resource, *replicas_of(config, resource)) for point in user.required_mounts}
+        further_entries = secret_names_entry(secret_names) + mount_entries(mounts)
         return ResourceSpec(
             resource=resource.id,
             name=resource.name,
@@ -775,7 +782,7 @@ class OwnedGroups:
             looks_alive_interval_ms=looks_alive_ms,
             is_alive_interval_ms=is_alive_ms,
             pending_timeout_ms=resource.pending_timeout_ms,
-            providers=providers_of(config, resource, self._node, self._runs) + secret_names_entry(secret_names),
+            providers=providers_of(config, resource, self._node, self._runs) + further_entries,
             maintenance=resource.maintenance or bool(maintenance_reason(config, config.groups[resource.group])),
             checkpoints=checkpoint_specs(config, resource.id, self._node),
             instances=len(config.instances_of(parallel)) if parallel is not None else 0,

@@ -547,7 +547,7 @@ def _await_termination(local: LocalResource, now_ms: int, step: Step) -> None:
 
 def _start_settings(resource: Resource) -> tuple[object, ...]:
     """Return the settings of a resource that determine whether it can start."""
-    return resource.private, resource.depends_on, resource.pending_timeout_ms
+    return resource.private, resource.depends_on, resource.pending_timeout_ms, resource.required_mounts
 
 
 def _dependents(resources: Sequence[Resource], supported: set[ResourceId]) -> dict[ResourceId, list[ResourceId]]:

@@ -9,6 +9,7 @@ from functools import partial
 from clussvc.global_update.updates import (
     AllowStart,
     AssignGroup,
+    CancelMove,
     DenyFailover,
     MoveGroup,
     OnlineResource,
@@ -26,7 +27,7 @@ from clussvc.model.messages import Message
 from clussvc.model.states import MoveCause
 from clussvc.model.view import NodeUptime
 
-PlannedUpdate = AssignGroup | MoveGroup | DenyFailover | OnlineResource | SetMaintenanceMode | AllowStart
+PlannedUpdate = AssignGroup | MoveGroup | CancelMove | DenyFailover | OnlineResource | SetMaintenanceMode | AllowStart
 
 _DAMPED = (MoveCause.DEPENDENCY, MoveCause.FIRST_PLACEMENT, MoveCause.FAILBACK)
 

@@ -13,6 +13,8 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 | failover requested | MoveGroup, now or after a delay; or DenyFailover, and its owner retries it |
 | client network failed | MoveGroup, if the network works on another node and the threshold allows it |
 | cannot promote on its owner | MoveGroup, if the replica on another node can be promoted |
+| its promotion is delayed | MoveGroup, if another node is in sync and could serve at once |
+| its move's target fails the test | CancelMove |
 | preferred owner is back | MoveGroup, now or when the failback window opens |
 | in maintenance mode | moves only by command or back to its owner; SetMaintenanceMode when the period expires |
 | halted | OnlineResource after a delay (earlier releases halted a group that failed too often) |
@@ -36,7 +38,7 @@ from clussvc.constraints.dependencies import is_wanted, named
 from clussvc.global_update.apply.ownership import requested_start_node
 from clussvc.global_update.apply.resources import online_resource
 from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import AssignGroup, DenyFailover, OnlineResource, SetMaintenanceMode
+from clussvc.global_update.updates import AssignGroup, CancelMove, DenyFailover, OnlineResource, SetMaintenanceMode
 from clussvc.groups.live_migration import migrating_resources
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
 from clussvc.groups.planning.constraints import soft_moves, starts, unblocking
@@ -48,6 +50,7 @@ from clussvc.groups.planning.failover_policy import failback, failback_is_pendin
 from clussvc.groups.planning.maintenance_timers import due_maintenance_updates
 from clussvc.groups.planning.placement import Choice, choose_target, obstacle, ownership_obstacle
 from clussvc.groups.promotion import is_leadership, owner_obstacle
+from clussvc.groups.takeover import failed_test, promotion_delay, ready_successors
 from clussvc.membership.connectivity import no_problems_reported
 from clussvc.model.config import Config, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId
@@ -146,7 +149,10 @@ def _place_idle(draft: Draft, groups: list[Group]) -> None:
 
 def _review_owned(draft: Draft, group: Group, *, networks_work: bool) -> None:
     if group.move is not None:
-        if group.move.to is None and migrating_resources(draft.config, group, draft.resources[group.id]):
+        failure = failed_test(draft.config, group)
+        if failure is not None:
+            draft.updates.append(CancelMove(group=group.id, epoch=group.epoch, to=group.move.to, because=failure))
+        elif group.move.to is None and migrating_resources(draft.config, group, draft.resources[group.id]):
             _choose_migration_target(draft, group, group.move)
     elif group.failover is not None:
         _answer_failover(draft, group)
@@ -156,6 +162,7 @@ def _review_owned(draft: Draft, group: Group, *, networks_work: bool) -> None:
         _retry_halted(draft, group)
     elif not (
         _moves_for_promotion(draft, group)
+        or _leaves_delayed_promotion(draft, group)
         or (not networks_work and _moves_for_network(draft, group))
         or soft_moves.follow_soft_provider(draft, group)
     ):
@@ -452,6 +459,22 @@ def _moves_for_promotion(draft: Draft, group: Group) -> bool:
     if choice.node is not None:
         draft.move(group, choice.node, cause, f"{reason}; {choice.because}")
     return choice.node is not None
+
+
+def _leaves_delayed_promotion(draft: Draft, group: Group) -> bool:
+    """Move a group to a node that could serve sooner. This does not count as a failover."""
+    config = draft.config
+    primaries = [resource for resource in draft.resources[group.id] if is_leadership(config, resource)]
+    delays = [promotion_delay(config, primary) for primary in primaries]
+    if not delays or not all(delays):
+        return False
+    ready = set.intersection(*(ready_successors(config, primary) for primary in primaries))
+    choice = draft.choose(group, MoveCause.OWNERS_CHANGED, exclude=frozenset(config.nodes.keys() - ready))
+    if choice.node is None:
+        return False
+    because = f"{delays[0]}, while {config.node_name(choice.node)} is in sync and has nothing left to apply"
+    draft.move(group, choice.node, MoveCause.OWNERS_CHANGED, because)
+    return True
 
 
 def _moves_for_network(draft: Draft, group: Group) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -98,3 +98,11 @@ def mount_at(point: str, source: str = "") -> Mount | None:
     """Return the latest mount at exactly this directory, optionally only of this source."""
     found = [mount for mount in mounts() if mount.point == point and (not source or mount.shows(source))]
     return found[-1] if found else None
+
+
+def mount_problems(required: Collection[str]) -> list[str]:
+    """Describe the paths of RequiredMounts that are no mount points. None is accessed, because that could hang."""
+    if not required:
+        return []
+    mounted = {mount.point for mount in mounts()}
+    return [f"{point} is not mounted (RequiredMounts)" for point in required if os.path.normpath(point) not in mounted]

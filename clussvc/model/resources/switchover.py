@@ -56,6 +56,16 @@ class ReplicaReport:
     proof: str = ""
     """On the primary: its position after it had seen the starts in ``proof_for``."""
     proof_for: tuple[str, ...] = ()
+    is_testable: bool = False
+    """Whether its type tests new connections."""
+    unreachable: str = ""
+    """Why a new connection to it fails."""
+    passed_test: str = ""
+    """The last ``ReplicaView.test`` after which a new connection worked and the backlog was measured."""
+    backlog: str = ""
+    """What it has yet to apply. It is reported only while that is old, or while a promotion is delayed."""
+    backlog_bytes: int = 0
+    backlog_ms: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -118,6 +128,11 @@ class ReplicaView:
     """The starts of the other replicas that need a proof."""
     proofs: dict[str, str] = field(default_factory=dict)
     """For each such start, a position that includes every commit that was acknowledged before it."""
+    test: str = ""
+    """Identifies the switchover or delayed promotion for which the replica is to show that it could take over."""
+    is_promotion_delayed: bool = False
+    is_serving: bool = False
+    """Whether the primary resource is online or stopping on this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -17,6 +17,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PROBLEM_LENGTH_MAX, ReplicaReport, ReplicaView
 from clussvc.model.states import ResourceState
+from clussvc.monitor.calls.takeover_check import TakeoverCheck
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.replication.replica_type import ReplicaType
 from clussvc.replication.sdk.switchover import SwitchoverLink
@@ -51,6 +52,7 @@ class ReplicaReporter:
         self._query_lock, self._entry_lock = slot.query_lock, slot.entry_lock
         self._link = SwitchoverLink(instance.resource, ReplicaView)
         self._report = ReplicaReport()
+        self._takeover = TakeoverCheck(instance)
         self._check_due_ms = 0
         self._problem_since: tuple[Primary, int] | None = None
         self._progress: tuple[int, str | None] = 0, None
@@ -69,6 +71,8 @@ class ReplicaReporter:
         with contextlib.suppress(ClusterError):
             if (view := self._link.view()) is not None:
                 self._report = replace(self._report, restarted=view.term > 0)
+                if view.recorded is not None:
+                    self._report = replace(self._report, is_testable=view.recorded.is_testable)
                 self._link.write(view, self._report)
                 self._link.wait(lambda view: not view.awaited)
 
@@ -123,10 +127,19 @@ class ReplicaReporter:
                 is_comparing = view.final_position and self._report.reached_term != view.term
                 wait_ms = self._compare(view) if is_comparing else self._check_replication()
                 self._prove(view)
+                wait_ms = min(wait_ms, self._check_takeover(view))
                 is_proving = slot.is_unproven and self._proof is not None
                 return min(wait_ms, PROOF_RETRY_MS) if is_proving or not is_told else wait_ms
             finally:
                 self._entry_lock.release()
+
+    def _check_takeover(self, view: ReplicaView) -> int:
+        """Test a standby, and return the time until the next test. A primary has its own health checks."""
+        if self._slot.is_primary or view.is_serving:
+            self._report = self._takeover.reset(self._report, monotonic_ms())
+        else:
+            self._report = self._takeover.update(self._report, view, monotonic_ms())
+        return max(self._takeover.due_ms - monotonic_ms(), BUSY_RETRY_MS)
 
     def _set_acknowledging(self, view: ReplicaView) -> bool:
         """Tell the replica whether the last primary wants its acknowledgements. Return whether it knows."""

@@ -189,6 +189,13 @@ class ReplicationProgress:
             elif at_ms := next((ms for at, ms in reversed(self._recent) if at <= each.confirmed), before_ms):
                 self.replicas[each.name] = each.confirmed, at_ms
 
+    def age_ms(self, position: int, wall_ms: int) -> int:
+        """Return the age of the first write after a position. It is too low if that is older than all samples."""
+        if position >= self.written[0] or not self._recent:
+            return 0
+        since_ms = next((ms for at, ms in reversed(self._recent) if at <= position), self._recent[0][1])
+        return max(wall_ms - min(since_ms, self.written[1]), 0)
+
     def written_by(self, wall_ms: int) -> int:
         """Return a position that the primary had reached by that time, or 0 if none is known."""
         if self.written[1] <= wall_ms:

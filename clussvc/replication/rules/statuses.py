@@ -30,6 +30,7 @@ def replica_statuses(
     remarked: Collection[str],
     late: Mapping[str, int],
     excluded: Mapping[str, str],
+    wall_ms: int = 0,
 ) -> Iterator[ReplicaStatus]:
     """Yield the status of the primary and of each replica.
 
@@ -42,29 +43,40 @@ def replica_statuses(
     yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=text)
     for node, (at, at_ms) in progress.replicas.items():
         text = describe_replica(node, wording, progress)
+        until_ms = at_ms
         if node in excluded:
             text += f"; it {excluded[node]}"
         elif node in late:
-            text += "; its replay is late"
+            age_ms = progress.age_ms(late[node], wall_ms)
+            text = f"{_state(node, wording, progress)}, {_lag(written - late[node], age_ms)}; its replay is late"
+            if node in in_sync:
+                until_ms = written_ms - age_ms
         yield ReplicaStatus(
-            node=node, fitness=late.get(node, written) if node in in_sync else at, until_ms=at_ms, words=text
+            node=node, fitness=late.get(node, written) if node in in_sync else at, until_ms=until_ms, words=text
         )
 
 
 def describe_replica(node: str, wording: Wording, progress: ReplicationProgress) -> str:
     """Return the state and lag of a replica, as words that follow "the replica on NODE"."""
-    if node not in progress.connected:
-        state = NOT_STREAMING
-    elif node in progress.stalled:
-        state = f"is connected but has stopped acknowledging {wording.writes}"
-    elif node in progress.on_probation:
-        state = f"{wording.streams} but must keep up for a while to count as in sync"
-    else:
-        state = wording.streams
+    state = _state(node, wording, progress)
     if node not in progress.replicas:
         return state
     (written, written_ms), (at, at_ms) = progress.written, progress.replicas[node]
     if at >= written:
         lag = "with no lag" if node in progress.connected else "and will fall behind at the next write"
         return f"{state}, {lag}"
-    return f"{state}, {written - at:,} bytes and {max(written_ms - at_ms, 0) / 1000:.1f} s behind"
+    return f"{state}, {_lag(written - at, written_ms - at_ms)}"
+
+
+def _state(node: str, wording: Wording, progress: ReplicationProgress) -> str:
+    if node not in progress.connected:
+        return NOT_STREAMING
+    if node in progress.stalled:
+        return f"is connected but has stopped acknowledging {wording.writes}"
+    if node in progress.on_probation:
+        return f"{wording.streams} but must keep up for a while to count as in sync"
+    return wording.streams
+
+
+def _lag(size_bytes: int, age_ms: int) -> str:
+    return f"{size_bytes:,} bytes and {max(age_ms, 0) / 1000:.1f} s behind"

@@ -237,7 +237,8 @@ class SyncSetKeeper(ABC):
         self._last_warning = message
 
     def _report_status(self) -> None:
-        due = self._progress.written_by(time.time_ns() // 1_000_000 - REPLAY_LATE_MS)
+        wall_ms = time.time_ns() // 1_000_000
+        due = self._progress.written_by(wall_ms - REPLAY_LATE_MS)
         statuses = replica_statuses(
             self._me,
             self.wording,
@@ -246,6 +247,7 @@ class SyncSetKeeper(ABC):
             remarked=[*filter(None, [self._mode.remark]), *self.primary_remarks()],
             late={node: replayed for node, (_, replayed) in self._replay.items() if replayed < due},
             excluded=self._alerts.excluded,
+            wall_ms=wall_ms,
         )
         self._statuses = [self._with_backlog(status) for status in statuses]
         self._report()

@@ -52,6 +52,7 @@ from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.model.service_log.resource_logs import ExternalLog
+from clussvc.replication.rules.takeover import Backlog
 from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
@@ -283,6 +284,25 @@ class ResourceType(ABC):
         Status reports the problem, and a move to this node is refused.
         """
         return ""
+
+    def connection_problem(self) -> str | None:
+        """Open a new connection to this replica by the path that a promotion uses, and return why that fails, or "".
+
+        Called every few seconds, and before a switchover stops the primary. If it keeps raising
+        ClusterError(``unreachable``), the replica is restarted. With None, the replica is not tested.
+        """
+        return None
+
+    def replay_backlog(self) -> Backlog | None:
+        """Return what this replica has received but not applied, or None if nothing is left."""
+        return None
+
+    def hasten_replay(self) -> Backlog | None:
+        """Remove what delays the replay, and return ``replay_backlog``. Repeated before ``promote`` until that is None.
+
+        The promotion may be abandoned after any call, so it must neither accept writes nor discard any.
+        """
+        return self.replay_backlog()
 
     def stop_following(self) -> None:  # noqa: B027 -- optional
         """Stop replicating until the next ``follow``. Called before the primary's server restarts, possibly empty."""

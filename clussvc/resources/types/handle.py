@@ -11,6 +11,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
+from clussvc.replication.rules.takeover import Backlog
 
 T = TypeVar("T")
 
@@ -125,6 +126,9 @@ class LocalCopy(Protocol):
 
     def replication_position(self) -> str | None:
         """Call the replica's ``replication_position``."""
+
+    def hasten_replay(self) -> Backlog | None:
+        """Call the replica's ``hasten_replay``."""
 
     def promote(self) -> None:
         """Call the replica's ``promote``, once none of its other entry points is running."""

@@ -34,6 +34,7 @@ from clussvc.replication.replica_type import ReplicaType
 from clussvc.replication.rules.durability import CommitRule
 from clussvc.replication.rules.modes import MODE_PROPERTIES, mode_problems
 from clussvc.replication.sdk.local_keeper import LocalKeeper
+from clussvc.replication.sdk.replay_wait import await_replay
 from clussvc.replication.sdk.switchover import Demotion, SwitchoverLink, refused_promotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
@@ -108,6 +109,8 @@ class Leadership(ResourceType):
             if not checked.runs:
                 require_current_data(self.resource, limit_s * 1000)
         server = self._server_of(replica, view)
+        if hasattr(replica, "hasten_replay"):  # A running monitor of release 0.4.0 lacks it.
+            await_replay(self.resource, replica.hasten_replay)
         copies = self.resource.tell_copies(None)
         self._term = copies.term
         if server is not None:

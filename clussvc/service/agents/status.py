@@ -12,6 +12,7 @@ import msgspec
 from clussvc.global_update.instances import primary_resource_of, resource_instances
 from clussvc.groups.promotion import is_candidate
 from clussvc.groups.switchover import primary_view, replica_view
+from clussvc.groups.takeover import with_test
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.clone_state import CloneState, Member, Role, member_attribute, promotion_attribute
@@ -44,7 +45,7 @@ def switchover_view(config: Config, local: NodeId, key: ResourceId) -> PrimaryVi
     if resource.instance_of is None:
         return primary_view(config, resource, local, partial(is_candidate, config, resource))
     primary = primary_resource_of(config, resource)
-    return None if primary is None else replica_view(config, primary, local)
+    return None if primary is None else with_test(config, primary, local, replica_view(config, primary, local))
 
 
 def active_resources(config: Config, view: LiveView) -> Iterator[tuple[str, Node, str]]:

@@ -68,10 +68,11 @@ from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.eventlog.reading import read_log
 from clussvc.fencing.armed_record import read_armed
-from clussvc.groups.providers import readiness_values
+from clussvc.groups.providers import host_mounts, readiness_values
 from clussvc.linux import archives
 from clussvc.linux.net.link_timers import link_timer_facts
 from clussvc.linux.process.procfs import stat_fields
+from clussvc.linux.storage.mounts import mount_problems
 from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.linux.syscalls import boottime_s, wall_ms
@@ -331,6 +332,10 @@ class NodeQueries:
             [(each.type, readiness_values(config, each, me), each.id in runs) for each in asked],
             all_paths="restarting" in question,
         )
+        found = [
+            (mount_problems(host_mounts(config, resource)) + problems, fingerprint, paths)
+            for resource, (problems, fingerprint, paths) in zip(asked, found, strict=True)
+        ]
         unused = idle_if_owned(config, me, {each.id: one[0] for each, one in zip(asked, found, strict=True)})
         found = [one for each, one in zip(asked, found, strict=True) if each.id not in unused]
         asked = [each for each in asked if each.id not in unused]

@@ -14,7 +14,8 @@ from typing import Final
 import structlog
 
 from clussvc.global_update.updates import ReportUnready, Update
-from clussvc.groups.providers import readiness_values
+from clussvc.groups.providers import host_mounts, readiness_values
+from clussvc.linux.storage.mounts import mount_problems
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -147,15 +148,17 @@ class ReadinessChecker:
         kept = {each.id: own.unready[each.id] for each in unresolved if each.state not in idle}
         concerned = [*(each for each in unresolved if each.state in idle), *self._candidates(config)]
         questions = [(each.type, readiness_values(config, each, self._node)) for each in concerned]
+        unmounted = [mount_problems(host_mounts(config, resource)) for resource in concerned]
         checked = (
             own.incarnation,
             [(each.id, each.depends_on, each.alternatives) for each in concerned],
             questions,
+            unmounted,
             kept,
         )
         if checked == self._checked and time.monotonic() < self._checked_s + self._round_s:
             return
-        answers = self._ready(questions)
+        answers = [[*mounts, *others] for mounts, others in zip(unmounted, self._ready(questions), strict=True)]
         if self._has_moved(config, [each for each, problems in zip(concerned, answers, strict=True) if problems]):
             self._changed.set()
             return

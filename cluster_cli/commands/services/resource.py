@@ -86,19 +86,21 @@ def status(
         if name and (position := one.get("position")):
             session.note(f"A node is promoted only if its data has reached {_position(position)}.")
         if name and one.get("copies"):
-            _note_replicas(session, one["copies"])
+            _note_replicas(session, one["copies"], has_primary=one["state"] == "Online")
     subject = f"resource '{rows[0]['name']}'" if name and rows else "all available resources"
     where = f" on node '{node}'" if node else ""
     return tables.screen(session, "resource", rows, f"Listing status for {subject}{where}:")
 
 
-def _note_replicas(session: Session, replicas: Sequence[Mapping[str, Any]]) -> None:
+def _note_replicas(session: Session, replicas: Sequence[Mapping[str, Any]], *, has_primary: bool) -> None:
     """Add a note with each replica's last report. The text of a node that is down is outdated, and is left out."""
     down = {each["name"] for each in session.call(api.node.status()) if each["state"] == "Down"}
     for each in replicas:
         text = each["words"] or f"has the promotion score {each['fitness']}"
         if each["words"] and each["node"] in down:
             text = "does not report, because that node is down"
+        elif each["until_ms"] and not has_primary:
+            text = "has no primary to follow"
         session.note(f"The replica on {each['node']} {text}.")
 
 
@@ -515,6 +517,7 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     If commits may be lost, this needs --force. For a planned switchover, use 'cluster group move'.
     """
     (one,) = session.call(api.resource.status(resource))
+    _refuse_unproven(session, one, node)
     in_sync, force = one.get("in_step", []), session.option("force")
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
     if awaited and not session.confirmed:
@@ -561,6 +564,18 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     if not session.whatif and screen.data[0]["state"] != "Online":
         session.note(f"The replica on {node} was chosen, and is promoted as soon as '{one['name']}' starts there.")
     return screen
+
+
+def _refuse_unproven(session: Session, primary: Mapping[str, Any], node: str) -> None:
+    """Require a confirmation for a replica that is recorded as in sync, but may have lost commits in a restart."""
+    doubtful = {name.casefold() for name in primary.get("unproven", ()) if name in primary["in_step"]}
+    if node.casefold() in doubtful and primary["state"] != "Online" and not session.confirmed:
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"The replica on {node} was restarted, and may lack commits that it had acknowledged. Start the node of the"
+            f" last primary if you can. If not, add {session.option('force')}.",
+            "may-lose-commits",
+        )
 
 
 def _position(position: Mapping[str, Any]) -> str:

@@ -17,6 +17,7 @@ from clussvc.global_update.updates import (
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import PropertyInfo
+from clussvc.replication.rules.takeover import TAKEOVER_CODES
 from clussvc.service.resource_types.registration import _difference
 from cluster_cli.output.overview import problem_lines
 from tests.cli.fake_access import marker
@@ -208,10 +209,10 @@ def test_a_dependency_that_is_set_to_offline(user):
     assert user.online_on()
 
 
-@covers(*WARNINGS, *DATA, *CONDITIONS)
+@covers(*WARNINGS, *DATA, *TAKEOVER_CODES, *CONDITIONS)
 def test_warnings(user):
     user.create("GroupType=Parallel")
-    for code in (*WARNINGS, *DATA, *CONDITIONS):
+    for code in (*WARNINGS, *DATA, *TAKEOVER_CODES, *CONDITIONS):
         user.access.warn(f"{SERVER}#2", code, f"The cause of {code}.")
         user.inspect(code, f"The cause of {code}")
 

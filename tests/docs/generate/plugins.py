@@ -27,6 +27,7 @@ _MODULES = (
     "data_warnings",
     "replication",
     "readers",
+    "takeover",
     "metrics",
     "jobs",
     "requests",
@@ -102,7 +103,7 @@ _TYPE_MEMBERS = {
     "hooks of a type": """check_change initial_values find_problems host_needs node_warnings external_log guard_starts
         ready_calls_api reports_reload checker_ignores must_notice_kill fatal_warnings""",
     "promotion methods": """promote demote follow promotion_obstacle fitness replication_position has_position
-        replication_problem stop_following""",
+        replication_problem connection_problem replay_backlog hasten_replay stop_following""",
 }
 
 _TYPE_FIELDS = """name description private api_version version looks_alive_interval_ms is_alive_interval_ms

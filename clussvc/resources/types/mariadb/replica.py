@@ -13,6 +13,7 @@ from typing import ClassVar, Final
 
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.replication import NODE_PROPERTIES, CommitRule, Observation, Primary, ReplicaType
+from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types import (
     Capability,
     Change,
@@ -34,6 +35,7 @@ from clussvc.plugin.types import (
 )
 from clussvc.resources.types.mariadb.backup import scheduler
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
+from clussvc.resources.types.mariadb.replication.reachability import connection_problem
 from clussvc.resources.types.mariadb.server import events, programs, settings
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.health import STALL_TIMEOUT_S, WriteProbe
@@ -361,6 +363,19 @@ class MariaDBReplica(ReplicaType):
         """Return why the replica does not replicate."""
         local = self._local
         return "it is being cloned from the primary" if local.is_cloning else local.follower.problem()
+
+    def connection_problem(self) -> str:
+        """Log in through the socket's path."""
+        local = self._local
+        return "" if local.is_restarting else connection_problem(local.layout)
+
+    def replay_backlog(self) -> Backlog | None:
+        """Measure the relay log."""
+        return self._local.backlog()
+
+    def hasten_replay(self) -> Backlog | None:
+        """Stop receiving, and end the sessions that block the relay log."""
+        return self._local.hasten_replay()
 
     def observe_replicas(self) -> Observation:
         """Poll the replicas' nodes."""

@@ -19,6 +19,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, TypeVar
 
@@ -30,6 +31,7 @@ from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
 from clussvc.replication.rules.modes import mode_problems
 from clussvc.replication.sdk.keeper import recorded_set
+from clussvc.replication.sdk.replay_wait import REPORT_INTERVAL_S, await_replay
 from clussvc.replication.sdk.switchover import Demotion, require_current_data
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change
@@ -42,6 +44,7 @@ from clussvc.resources.types.postgresql.replication.durability import MODE_PROPE
 from clussvc.resources.types.postgresql.replication.peers import Peer
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.sync import BEGIN_SEGMENT, SyncStandbyManager
+from clussvc.resources.types.postgresql.replication.takeover import RESUME, hasten_replay
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
 from clussvc.resources.types.postgresql.server.data_sets import make_wal_directory
@@ -146,6 +149,8 @@ class PostgreSQLPrimary(ResourceType):
             return
         if not layout.has_data or origin_of(layout) is not Origin.RESTORE:
             require_current_data(self.resource, RECOVERY_TIMEOUT_MS)
+            with blockers.ending_readers(self.resource, layout):
+                await_replay(self.resource, lambda: hasten_replay(layout))
         copies = self.resource.tell_copies(None)
         if not copies.nodes and not layout.has_data:
             self._make_data(layout)
@@ -201,7 +206,7 @@ class PostgreSQLPrimary(ResourceType):
             if restoring:
                 promotion.finish_restore(self.resource, layout, session)
                 return copies
-            session.query("select pg_wal_replay_resume() where pg_is_wal_replay_paused()")
+            session.query(RESUME)
             if recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
                 if recorded := promotion.recorded_position(copies):
                     promotion.require_position(self.resource, layout, session, recorded)
@@ -213,7 +218,15 @@ class PostgreSQLPrimary(ResourceType):
         resource, me, session = self.resource, self.resource.node_name, None
         others = copies.nodes - copies.down - {me, *resource.excluded_nodes}
 
+        report_at_s = time.monotonic() + REPORT_INTERVAL_S
+
         def connect() -> SqlSession | None:
+            nonlocal report_at_s
+            if time.monotonic() >= report_at_s:
+                report_at_s = time.monotonic() + REPORT_INTERVAL_S
+                state = recovery_state(layout.data)
+                progress = f" ({describe_recovery(state)})" if state else ""
+                resource.report_waiting(f"the replica on {me} to accept connections{progress}")
             return self._with_free_connection(layout, lambda: self._standby_session(layout))
 
         problem = f"the replica on {me} must be online, but its server did not accept connections"

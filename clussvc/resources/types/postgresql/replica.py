@@ -29,6 +29,7 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
 from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES
+from clussvc.replication.rules.takeover import Backlog
 from clussvc.replication.sdk.kept_data import KeptData
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
@@ -48,6 +49,7 @@ from clussvc.resources.types.postgresql.config.effects import remark_on_replica
 from clussvc.resources.types.postgresql.config.roles import RoleWorker
 from clussvc.resources.types.postgresql.config.settings import settings_problems
 from clussvc.resources.types.postgresql.config.tls import TlsWorker
+from clussvc.resources.types.postgresql.monitoring.commits import CommitWorker
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWorker
 from clussvc.resources.types.postgresql.replication.clone import CloneWorker
@@ -59,6 +61,7 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import (
     StandbyClusterWorker,
     conversion_problem,
 )
+from clussvc.resources.types.postgresql.replication.takeover import connection_problem, measure_backlog
 from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer, Upstream
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import (
@@ -94,6 +97,7 @@ WORKERS: Final[tuple[type[Worker], ...]] = (
     FigureWorker,
     RoleWorker,
     UnloggedTableWorker,
+    CommitWorker,
 )
 NO_DATA_WARNING_S: Final = 10.0
 """How long a replica without data waits for a primary before it names its empty directory in a warning."""
@@ -400,6 +404,18 @@ class PostgreSQLReplica(RestoreTestable):
         """Compare the received WAL. A restored backup is exempt, because its promotion needs a confirmation."""
         assert self._follower is not None
         return origin_of(self._layout) is Origin.RESTORE or self._follower.lineage().contains(parse_position(position))
+
+    def connection_problem(self) -> str:
+        """Log in through the socket's path. A replica that is being repaired is out of sync."""
+        if self._is_repairing:
+            return ""
+        is_starting = self._process is None or self._process.is_starting
+        return connection_problem(self._layout, is_starting=is_starting)
+
+    def replay_backlog(self) -> Backlog | None:
+        """Measure the WAL that is not replayed."""
+        session = self._local.worker(FigureWorker).session
+        return Backlog(log="WAL") if session is None else measure_backlog(session)
 
     def looks_alive(self) -> bool:
         """Check that the server runs or is being restarted."""

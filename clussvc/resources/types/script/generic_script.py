@@ -38,6 +38,7 @@ from clussvc.replication.replica_type import ReplicaType
 from clussvc.replication.rules.durability import CommitRule
 from clussvc.replication.rules.modes import NODE_PROPERTIES
 from clussvc.replication.rules.replica_lag import Observation
+from clussvc.replication.rules.takeover import UNREACHABLE, Backlog
 from clussvc.resource_manager.hooks.results import HostNeeds
 from clussvc.resource_manager.hooks.views import NodeView, ResourceView
 from clussvc.resource_manager.value_rules import check_absolute
@@ -417,6 +418,32 @@ class GenericScript(ReplicaType):
     def replication_problem(self) -> str:
         """Call the script's ``replication_problem``."""
         return str(self._call("replication_problem") or "")
+
+    def connection_problem(self) -> str | None:
+        """Call the script's ``connection_problem``."""
+        if "connection_problem" not in self._functions:
+            return None
+        try:
+            return str(self._call("connection_problem") or "")
+        except ClusterError as error:
+            cause = error.__cause__
+            if isinstance(cause, ClusterError) and cause.code == UNREACHABLE:
+                raise cause from None
+            raise
+
+    def replay_backlog(self) -> Backlog | None:
+        """Call the script's ``replay_backlog``."""
+        return self._backlog_from("replay_backlog")
+
+    def hasten_replay(self) -> Backlog | None:
+        """Call the script's ``hasten_replay``, or else its ``replay_backlog``."""
+        return self._backlog_from("hasten_replay" if "hasten_replay" in self._functions else "replay_backlog")
+
+    def _backlog_from(self, function: str) -> Backlog | None:
+        result = self._call(function)
+        if result is None or isinstance(result, Backlog):
+            return result
+        raise ClusterError("script-failed", f"{function} of the script must return a Backlog or None")
 
     def stop_following(self) -> None:
         """Call the script's ``stop_following``."""

@@ -61,11 +61,14 @@ PARAMETERS = {**dict.fromkeys((*BASIC_ENTRY_POINTS, "suspend", "resume"), ("reso
 VIEWS = {
     "has_position": {"final_position": "7"},
     "replication_problem": {},
+    "connection_problem": {},
+    "replay_backlog": {},
     "stop_following": {"starts": {"B": "NEW"}},
 }
 PRIMARY_CALLS = {
     "promote": "promote()",
     "demote": "demote()",
+    "hasten_replay": "hasten_replay()",
     "promotion_obstacle": "promotion_obstacle()",
     "observe_replicas": "instance.observe_replicas()",
     "set_commit_rule": "instance.set_commit_rule(None)",

@@ -16,10 +16,13 @@ from clussvc.model.monitor_messages import (
     BringOnline,
     OpenResource,
     ReplicaStatusReported,
+    ResourceReported,
     SyncSetAnswered,
     SyncSetRequested,
     TakeOffline,
     TerminateResource,
+    WarningChanged,
+    mount_entries,
 )
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState, StateChangeReason
@@ -30,6 +33,7 @@ LEAD = spec("lead", "Leadership", group="lead", Of="Copy", CopyTimeout=1, pendin
 SCRIPT = """
 import time
 from pathlib import Path
+from clussvc.plugin.takeover import Backlog
 here = Path(__file__).parent
 
 def note(what):
@@ -44,6 +48,8 @@ def online(resource):
 def promote(resource): return note("leads")
 def demote(resource): return note("copy")
 def follow(resource, leader): return note(f"follows {leader.node} at {leader.address}")
+def replay_backlog(resource): return Backlog(size_bytes=7) if (here / "behind").exists() else None
+def data_directory(values): return here / "data"
 def fitness(resource): return 1 << 70
 looks_alive = is_alive = lambda resource: True
 """
@@ -96,6 +102,39 @@ def test_a_planned_stop_lets_a_promotion_finish_and_then_demotes(driver, copy, t
     driver.send(TakeOffline(resource=LEAD.resource, epoch=1, reason=StateChangeReason.ADMINISTRATOR))
     driver.wait_state(LEAD, OFFLINE)
     assert (tmp_path / "role").read_text() == "copy" and alive(read_pid(tmp_path / "pid"))
+
+
+@pytest.mark.parametrize("how", [TerminateResource, TakeOffline])
+def test_the_wait_for_the_replay_is_shown_and_can_be_left_without_a_trace(driver, copy, tmp_path, how):
+    (tmp_path / "behind").touch()
+    driver.send(OpenResource(spec=LEAD))
+    driver.send(BringOnline(resource=LEAD.resource, epoch=1))
+    driver.wait(ResourceReported, lambda report: "to apply 7 bytes of its log" in report.detail)
+    driver.send(how(resource=LEAD.resource, epoch=1, reason=StateChangeReason.MOVE))
+    driver.wait_state(LEAD, OFFLINE)
+
+    assert [] == driver.received(SyncSetRequested)
+    assert (tmp_path / "role").read_text() == "copy" and alive(read_pid(tmp_path / "pid"))
+    (tmp_path / "behind").unlink()
+    lead(driver)
+
+
+def test_kept_data_that_accumulate_cause_a_warning(driver, copy, tmp_path):
+    for label in "abc":
+        (tmp_path / f"data.kept-{label}").mkdir()
+    assert "3 sets of kept data" in driver.wait(WarningChanged, lambda warning: warning.key == "kept-data").text
+
+
+def test_a_resource_does_not_start_without_its_required_mounts(driver, tmp_path):
+    (tmp_path / "script.py").write_text(SCRIPT)
+    script = spec("script#1", "Generic Script", ScriptFilepath=str(tmp_path / "script.py"))
+    driver.send(OpenResource(spec=replace(script, instance=1, providers=mount_entries(["/proc", str(tmp_path)]))))
+    driver.send(BringOnline(resource=script.resource, epoch=1))
+    driver.wait(ResourceReported, lambda report: f"because {tmp_path} is not mounted" in report.detail)
+    assert not (tmp_path / "pid").exists()
+
+    driver.send(OpenResource(spec=replace(script, instance=1, providers=mount_entries(["/proc/"]))))
+    driver.wait_state(script, ONLINE)
 
 
 @pytest.mark.parametrize("how", [TerminateResource, TakeOffline])

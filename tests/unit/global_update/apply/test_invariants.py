@@ -26,6 +26,7 @@ from clussvc.global_update.updates import (
     AssignGroup,
     Batch,
     CancelFencing,
+    CancelMove,
     CancelOperation,
     ClearFailures,
     ClearInterruptions,
@@ -425,6 +426,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
             st.builds(EndedSuspension, group=GROUPS, cause=TEXTS, duration_ms=SMALL, terminated_because=TEXTS)
         ),
     ),
+    st.builds(CancelMove, group=GROUPS, epoch=SMALL, to=st.none() | NODES, because=TEXTS),
     st.builds(DenyFailover, group=GROUPS, epoch=SMALL, because=TEXTS, halt=st.booleans()),
     st.builds(
         ReportStates,
@@ -461,7 +463,7 @@ def fitted(config: Config, update: Update) -> Update:
             able = [node.id for node in config.nodes.values() if node.up and not node.paused and not node.stopping]
             epoch = config.groups[update.group].epoch
             return replace(update, epoch=epoch, to=update.to if update.to in able else [*able, update.to][0])
-        case DenyFailover() if update.group in config.groups:
+        case DenyFailover() | CancelMove() if update.group in config.groups:
             return replace(update, epoch=config.groups[update.group].epoch)
         case MoveGroup():
             return replace(update, epoch=None)

@@ -14,6 +14,7 @@ from clussvc.global_update.updates import (
     AdmitNode,
     AssignGroup,
     Batch,
+    CancelMove,
     ConfirmNodeDown,
     CreateGroup,
     CreateResource,
@@ -255,6 +256,8 @@ REFUSALS: list[tuple[Callable[[World], None], Update, str]] = [
     (nothing, RequestFailover(group=SQL, epoch=1, resource=SITE, because="", at_ms=1), "stale"),
     (sql_moving, RequestFailover(group=SQL, epoch=1, resource=APP, because="", at_ms=1), "stale"),
     (sql_released, RequestFailover(group=SQL, epoch=1, resource=APP, because="", at_ms=1), "stale"),
+    (nothing, CancelMove(group=NOWHERE, epoch=1, to=None, because=""), "group-not-found"),
+    (nothing, CancelMove(group=SQL, epoch=1, to=None, because=""), "stale"),
     (nothing, DenyFailover(group=NOWHERE, epoch=1, because="", halt=True), "group-not-found"),
     (nothing, DenyFailover(group=SQL, epoch=1, because="", halt=True), "stale"),
     # resources

@@ -12,13 +12,14 @@ from typing import Final, TypeVar
 
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
+from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
 from clussvc.resources.types.mariadb.replication import clone
 from clussvc.resources.types.mariadb.replication.channel import Channel, Listener
-from clussvc.resources.types.mariadb.replication.drain import drain
+from clussvc.resources.types.mariadb.replication.drain import Drain, measure_backlog, replay_error
 from clussvc.resources.types.mariadb.replication.follower import (
     REBUILD_CAUSES,
     UNCERTAIN,
@@ -65,6 +66,7 @@ class LocalReplica:
         self._inspector: Inspector | None = None
         self._started: tuple[Server, Follower | None] | None = None
         self._donor = clone.Donor(resource)
+        self._drain = Drain()
         self._rule = CommitRule(count=1)
         self._clone_failures = self._rebuilds = 0
         self._clone_at_s = 0.0
@@ -302,6 +304,20 @@ class LocalReplica:
         if (source := self.source) is not None:
             source.set_rule(rule)
 
+    def backlog(self) -> Backlog | None:
+        """Query what is left of the relay log."""
+        return measure_backlog(self.follower.upstream, self.server)
+
+    def hasten_replay(self) -> Backlog | None:
+        """Take one step towards the end of the relay log. It is left to ``promote`` to report a failure."""
+        follower = self.follower
+        if follower.leader is not None:
+            follower.follow(None)
+        with follower.lock:
+            if self.is_restarting or self._drain.step(follower.upstream, self.server):
+                return None
+        return None if replay_error(follower.upstream) else self.backlog()
+
     def promote(self) -> None:
         """Apply the relay log, and accept writes."""
         follower, server = self.follower, self.server
@@ -309,7 +325,7 @@ class LocalReplica:
         with follower.lock:
             if self.is_restarting:
                 raise ClusterError("not-a-candidate", "the replica is being rebuilt")
-            drain(follower.upstream, server, self._stopping)
+            self._drain.finish(follower.upstream, server, self._stopping)
             follower.upstream.forget()
             follower.is_primary = True
             self._accept_data()

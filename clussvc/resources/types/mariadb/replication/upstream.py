@@ -53,6 +53,11 @@ class Upstream:
         """The server that the replica was last pointed at, unless it holds."""
         return self._source
 
+    @property
+    def received(self) -> History:
+        """The position at the end of the relay log, as of the last poll."""
+        return self._received
+
     def ends(self) -> History:
         """Return the applied and received transactions of each server, because later ones can hide an errant one."""
         return self._server.history(self._sql) | self._received

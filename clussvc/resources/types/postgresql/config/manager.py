@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.resources.data_warnings import SETTING_CHANGED, list_names
 from clussvc.resources.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.config.hba import HbaRules
 from clussvc.resources.types.postgresql.config.settings import ServerSettings
@@ -86,4 +87,11 @@ class ConfigManager:
             remedy = "Run ALTER SYSTEM RESET on this node"
             overridden = names and f"ALTER SYSTEM overrides the property Settings for {names}. {remedy}"
             update_warning(self._resource, "overridden", overridden)
+            self._report_altered(is_primary=standby != "t")
         return standby == "t"
+
+    def _report_altered(self, *, is_primary: bool) -> None:
+        names = list_names(self.settings.altered_by_hand) if is_primary else ""
+        problem = f"ALTER SYSTEM has set {names}. That is not replicated, so a switchover can lose it"
+        remedy = "Put the value into the property Settings, or run ALTER SYSTEM RESET"
+        update_warning(self._resource, SETTING_CHANGED, names and f"{problem}. {remedy}")

@@ -246,6 +246,13 @@ class ServerSettings:
         """The managed settings that ALTER SYSTEM overrides."""
         return sorted(self.managed.keys() & self._altered.keys())
 
+    @property
+    def altered_by_hand(self) -> list[str]:
+        """The settings that only ALTER SYSTEM has set, apart from those that a restore leaves behind."""
+        given = {entry.partition("=")[0].strip().lower() for entry in listed(values_of(self._resource), "Settings")}
+        names = self._altered.keys() - given - self.managed.keys() - RESERVED - {"restore_command"}
+        return sorted(name for name in names if not name.startswith("recovery_"))
+
     def _store(self, name: str, text: str) -> None:
         if text != self._layout.read(name):
             self._layout.write(name, text, durable=True)

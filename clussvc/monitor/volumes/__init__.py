@@ -1,0 +1,1 @@
+"""Keeps resources from mistaking a missing volume for an empty directory."""
