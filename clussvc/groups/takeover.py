@@ -127,12 +127,18 @@ def ready_successors(config: Config, primary: Resource) -> set[NodeId]:
     group = config.groups[primary.group]
     if group.moved_by_hand and group.released_cause is MoveCause.ADMIN:
         return set()  # After a restore or a forced quorum, the administrator knows the data better than the log does.
-    complete = set(primary.in_step)
-    if Durability.of(primary.private).asynchronous:
-        complete &= {last_primary(config, primary)[0]}  # The others may lack what the owner is applying.
+    complete = _complete_nodes(config, primary)
     return {
         node
         for node, report in running_reports(config, primary).items()
         if node in complete and node != group.owned and report.passed_test == current_test(config, primary)
         if not (report.backlog or report.unreachable or report.unproven)
     }
+
+
+def _complete_nodes(config: Config, primary: Resource) -> set[NodeId]:
+    """Return the nodes whose promotion loses nothing. An asynchronous replica may lack what the owner is applying."""
+    if not Durability.of(primary.private).asynchronous:
+        return set(primary.in_step)
+    last_node, _ = last_primary(config, primary)
+    return {node for node in primary.in_step if node == last_node}

@@ -20,8 +20,9 @@ def hold(database, node, statement):
 
 def test_a_slow_replay_is_shown_and_the_returning_primary_takes_over(database):
     primary, replica, _ = database.settle()
-    session = hold(database, replica, "DO GET_LOCK('gate', 0)")
-    slow = "INSERT INTO shop.numbers SELECT 7 + 0 * GET_LOCK('gate', 600) * RELEASE_LOCK('gate')"
+    session = hold(database, replica, "DO 1")
+    server_id = database.sql(replica, "SELECT @@global.server_id")
+    slow = f"INSERT INTO shop.numbers SELECT 7 + 0 * SLEEP(600 * (@@global.server_id = {server_id}))"
     database.sql(primary, f"SET binlog_format = STATEMENT; {slow}")
     database.wait_for_text("has yet to apply", "replica", "status", "DB")
     print(database.command("replica", "status", "DB"))
@@ -36,6 +37,8 @@ def test_a_slow_replay_is_shown_and_the_returning_primary_takes_over(database):
 
     assert "1" == database.sql(replica, "SELECT @@read_only")
     database.sql(replica, f"KILL {session}")  # It has survived, because it locks no table.
+    database.command("resource", "stop", "DB Replica", "--node", replica.name, "--force", "--timeout", "30")
+    database.command("resource", "start", "DB Replica", "--node", replica.name, "--timeout", "60")
     for node in database.settle():
         database.wait_for_result(node, "SELECT n FROM shop.numbers WHERE n = 7", "7")
 

@@ -5,12 +5,16 @@ The log, the planner and the owners are real. The story writes the records that 
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from clussvc.global_update import updates
-from clussvc.groups import switchover
+from clussvc.groups import switchover, takeover
+from clussvc.model.monitor_messages import WarningChanged
 from clussvc.model.resources.clone_state import member_attribute
 from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, encode_record
 from clussvc.model.settings import LAN
-from clussvc.model.states import MoveCause
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.replication.rules.takeover import delay_key
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import Violation
 from tests.simulation.mutations.base import Mutation, broken_by
@@ -72,6 +76,52 @@ def _planned_moves(world: World) -> None:
         _move(world, cause, is_stalled=True)
 
 
+def _delayed_promotion(world: World, *, asynchronous: bool) -> None:
+    """Let the owner replay for long while both other replicas are idle. Only one of them is in the synchronous set."""
+    assert (
+        world.do(updates.SetResourceProperties(resource=PRIMARY, private={"Asynchronous": int(asynchronous)})) is None
+    )
+    usual_ms = world.behaviour.start_ms
+    world.behaviour.start_ms = (20_000, 20_000)
+    group = world.config.groups[GROUP]
+    in_sync = group.owned
+    slow = world.random.choice(sorted(world.nodes.keys() - {in_sync}))
+    term = world.config.resources[PRIMARY].term
+    sync_set = updates.SetSyncSet(resource=PRIMARY, node=in_sync, epoch=group.epoch, term=term, nodes=(in_sync, slow))
+    assert world.do(sync_set) is None
+    assert world.do(updates.MoveGroup(group=GROUP, to=slow, cause=MoveCause.NETWORK_FAILURE, because="testing")) is None
+    world.run_until(lambda: world.config.resources[PRIMARY].state is ResourceState.ONLINE_PENDING)
+    world.behaviour.start_ms = usual_ms
+    (monitor,) = (monitor for monitor in world.nodes[slow].monitors.values() if PRIMARY in monitor.running)
+    monitor.send_report(WarningChanged(resource=PRIMARY, key=delay_key(world.config.node_name(slow)), text="it waits"))
+    test = takeover.current_test(world.config, world.config.resources[PRIMARY])
+    for node in world.random.sample(sorted(world.nodes.keys() - {slow}), 2):
+        _record(world, node, ReplicaReport(current=True, passed_test=test))
+    world.run_for(25_000)
+    owner = world.config.groups[GROUP].owned
+    if owner != slow and (asynchronous or owner != in_sync):
+        raise Violation("commits", f"n{owner} takes over without the commits that n{slow} is applying")
+    assert asynchronous or owner == in_sync, "a replica that could serve at once did not take over"
+
+
+def _cancelled_move(world: World) -> None:
+    """Cancel a move at any point of the owner's stop. The checker watches for a second primary."""
+    epoch = world.config.groups[GROUP].epoch
+    assert world.do(updates.MoveGroup(group=GROUP, to=None, cause=MoveCause.ADMIN, because="testing")) is None
+    world.run_for(world.random.randint(0, world.behaviour.stop_ms[1]))
+    world.do(updates.CancelMove(group=GROUP, epoch=epoch, to=None, because="testing"))
+    world.run_for(3_000)
+    assert world.online_on(GROUP)
+
+
+def _abandoned_promotions(world: World) -> None:
+    _create_service(world)
+    for _ in range(3):
+        _cancelled_move(world)
+    _delayed_promotion(world, asynchronous=False)
+    _delayed_promotion(world, asynchronous=True)
+
+
 def _scenario(seed: int) -> Scenario:
     return Scenario(
         seed=seed,
@@ -99,6 +149,15 @@ def _mutation(name: str, description: str, attribute: str, value: object) -> Mut
 
 
 SWITCHOVER_MUTATIONS = (
+    Mutation(
+        name="promotion yields to an asynchronous replica",
+        breaks="commits",
+        description="A delayed promotion yields to a replica for which commits did not wait.",
+        caught_as=frozenset({"commits"}),
+        broken=broken_by((takeover, "_complete_nodes", lambda _, primary: set(primary.in_step))),
+        scenario=lambda seed: replace(_scenario(seed), tie_story=_abandoned_promotions),
+        seeds_max=3,
+    ),
     _mutation(
         "final position ignored",
         "A planned move promotes a replica that lacks the old primary's last write.",

@@ -9,6 +9,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.replication.rules.takeover import UNREACHABLE, Backlog
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.origin import Origin, origin_of
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE
 
 REPLAY_STATE: Final = """
@@ -59,8 +60,9 @@ def hasten_replay(layout: ReplicaLayout) -> Backlog | None:
     try:
         with layout.connect() as session:
             backlog = measure_backlog(session)
-            if backlog is not None:
-                session.query(RESUME)
+            if backlog is None or origin_of(layout) is Origin.RESTORE:
+                return None  # A restore that has paused at its target would promote itself when resumed.
+            session.query(RESUME)
             return backlog
     except ClusterError:
         return None
