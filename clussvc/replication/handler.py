@@ -49,8 +49,8 @@ def parts_of(config: Config, service: Replication) -> requests.ReplicaParts:
                 "in_sync": bool(replica.in_sync),
                 "excluded": excluded.get(replica.node.id, replica.exclusion),
                 "group": config.groups[replica.resource.group].name if replica.resource else "",
-                "lag_bytes": replica.lag_bytes,
-                "lag_ms": replica.lag_ms,
+                "lag_bytes": replica.replay_lag_bytes or replica.lag_bytes,
+                "lag_ms": replica.replay_lag_ms or replica.lag_ms,
                 "status": replica.status,
             }
             for replica in service.replicas

@@ -211,9 +211,7 @@ def _with_backlog(replica: Replica, report: ReplicaReport | None) -> Replica:
     lag_bytes = max(replica.lag_bytes or 0, report.backlog_bytes)
     lag_ms = max(replica.lag_ms or 0, report.backlog_ms)
     status = "; it ".join(filter(None, (replica.status, f"has yet to apply {report.backlog}")))
-    return replace(
-        replica, lag_bytes=lag_bytes, lag_ms=lag_ms, replay_lag_bytes=lag_bytes, replay_lag_ms=lag_ms, status=status
-    )
+    return replace(replica, replay_lag_bytes=lag_bytes, replay_lag_ms=lag_ms, status=status)
 
 
 def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:

@@ -61,7 +61,7 @@ class ReplicaReport:
     unreachable: str = ""
     """Why a new connection to it fails."""
     passed_test: str = ""
-    """The last ``ReplicaView.test`` after which a new connection worked and the backlog was measured."""
+    """The last ``ReplicaView.test`` that it has passed."""
     backlog: str = ""
     """What it has yet to apply. It is reported only while that is old, or while a promotion is delayed."""
     backlog_bytes: int = 0

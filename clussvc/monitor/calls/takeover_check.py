@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 from typing import Final
 
@@ -44,14 +45,22 @@ class TakeoverCheck:
         report = self.reset(report, now_ms)
         if view.is_promotion_delayed:
             self.due_ms = now_ms + DELAYED_INTERVAL_MS
-        report = replace(report, passed_test=view.test or report.passed_test)
-        try:
+            return self._as_successor(report, view.test)
+        with contextlib.suppress(Exception):  # The health check decides whether the replica has failed.
             backlog = self._replica.replay_backlog()
-            if backlog is not None and (backlog.age_ms >= LASTING_MS or view.is_promotion_delayed):
+            if backlog is not None and backlog.age_ms >= LASTING_MS:
+                report = _with_backlog(report, backlog)
+        return replace(report, passed_test=view.test or report.passed_test)
+
+    def _as_successor(self, report: ReplicaReport, test: str) -> ReplicaReport:
+        """Pass the test only if a promotion could begin at once."""
+        report = replace(report, passed_test="")
+        with contextlib.suppress(Exception):
+            backlog = self._replica.replay_backlog()
+            if backlog is not None:
                 return _with_backlog(report, backlog)
-        except Exception:  # noqa: BLE001 -- the health check decides whether the replica has failed
-            if view.is_promotion_delayed:
-                return _with_backlog(report, Backlog())
+            if not self._replica.promotion_obstacle():
+                return replace(report, passed_test=test)
         return report
 
     def reset(self, report: ReplicaReport, now_ms: int) -> ReplicaReport:

@@ -96,4 +96,4 @@ def test_status_shows_the_backlog_instead_of_the_last_primary_s_text():
     last = ReplicaStatus(node="NODE1", fitness=1, until_ms=1, words="streams from the primary")
     replica = replications(delayed(standings=(last,)).config)[0].replicas[0]
     assert "waits for a primary; it has yet to apply 9 bytes of its log" == replica.status
-    assert (9, 45_000) == (replica.lag_bytes, replica.lag_ms)
+    assert (9, 45_000) == (replica.replay_lag_bytes, replica.replay_lag_ms)
