@@ -37,8 +37,8 @@ class Database(database.Database):
     def reader_groups(self) -> list[str]:
         """The groups of its read addresses."""
         readers = [row for row in self.cluster.call(api.resource.status()) if row["type"] == READER_TYPE]
-        own = self.replica.casefold()
-        return [row["group"] for row in readers if str(self.properties(row["name"]).get("Of")).casefold() == own]
+        folder = self.properties(self.replica)["Folder"]
+        return [row["group"] for row in readers if self.properties(row["name"]).get("Folder") == folder]
 
     def lock(self, cluster: Planner) -> None:
         """Lock all its groups."""
