@@ -25,15 +25,12 @@ def test_a_slow_replay_is_shown_and_the_returning_primary_takes_over(database):
     slow = f"INSERT INTO shop.numbers SELECT 7 + 0 * SLEEP(600 * (@@global.server_id = {server_id}))"
     database.sql(primary, f"SET binlog_format = STATEMENT; {slow}")
     database.wait_for_text("has yet to apply", "replica", "status", "DB")
-    print(database.command("replica", "status", "DB"))
 
     primary.crash()
     database.wait_for_text("the promotion waits", "status")
     assert "shop.numbers" in database.command("explain", "DB")
-    print(database.command("replica", "status", "DB"))
     database.boot(primary)
     database.wait_for_result(primary, "SELECT @@read_only", "0")
-    print(database.command("events", "list"))
 
     assert "1" == database.sql(replica, "SELECT @@read_only")
     database.sql(replica, f"KILL {session}")  # It has survived, because it locks no table.
@@ -49,7 +46,6 @@ def test_a_switchover_to_a_replica_without_a_socket_does_not_stop_the_primary(da
     replica.run("rm", SOCKET)
 
     move = primary.cluster("group", "move", "DB", replica.name, "--wait")
-    print(move)
 
     assert move.returncode
     assert "accepts no new connection" in move.stdout + move.stderr
@@ -64,3 +60,19 @@ def test_a_reader_that_blocks_the_replay_is_ended(database):
     primary.crash()
     database.wait_for_result(replica, "SELECT @@read_only, n FROM shop.numbers WHERE n = 8", "0\t8")
     database.boot(primary)
+
+
+def test_a_stop_interrupts_the_promotion_and_a_restarted_replica_needs_force(database):
+    primary, replica, _ = database.settle()
+    database.sql(primary, "USE shop; CREATE TABLE keyless AS SELECT seq, MD5(seq) FROM seq_1_to_50000")
+    database.sql(primary, "DELETE FROM shop.keyless ORDER BY seq DESC")
+    primary.crash()
+    database.wait_for_text("the promotion waits", "status")
+    database.wait_for_text("on the table shop.keyless, ", "explain", "DB")
+
+    database.command("resource", "stop", "DB Replica", "--node", replica.name, "--force", "--timeout", "30")
+    database.command("resource", "start", "DB Replica", "--node", replica.name, "--timeout", "60")
+    promotion = replica.cluster("resource", "promote", "DB Primary", replica.name)
+
+    assert promotion.returncode
+    assert "was restarted, and may lack commits" in promotion.stderr

@@ -20,7 +20,6 @@ def database(directory):
 
 def await_status(node, text):
     wait_until(lambda: text in " ".join(node.cluster("status").stdout.split()), f"status has {text!r}", limit_s=30)
-    print(node.cluster("status").stdout)
 
 
 def test_what_blocks_commits_is_named(database):
@@ -48,7 +47,7 @@ def test_a_replica_without_its_volume_is_no_target_and_is_rebuilt_only_on_reques
     started = sql(primary, "select pg_postmaster_start_time()")
     shell(replica, f"umount --lazy {MOUNT_POINT}")
 
-    print(run(primary, "group", "move", "SQL", replica.name, "--wait", status=1))
+    run(primary, "group", "move", "SQL", replica.name, "--wait", status=1)
     assert started == sql(primary, "select pg_postmaster_start_time()")
     await_status(primary, f"had its data on the mount {MOUNT_POINT}")
     assert "data" not in shell(replica, f"ls {MOUNT_POINT}").split()

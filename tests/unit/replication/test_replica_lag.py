@@ -12,6 +12,7 @@ from clussvc.replication.rules.replica_lag import (
     ReplicationProgress,
     ReplicaTracker,
 )
+from clussvc.replication.rules.statuses import Wording, replica_statuses
 
 BOTH = frozenset("BC")
 
@@ -102,3 +103,16 @@ def test_replay_is_late_only_while_old_wal_is_outstanding():
     assert not watch.is_late(300, 150, 10 * limit_ms)
     assert watch.is_late(300, 199, 10 * limit_ms + 1)
     assert not watch.is_late(400, 200, 10 * limit_ms + 2)
+
+
+def test_the_lag_of_a_late_replay_grows_although_everything_is_received():
+    progress = ReplicationProgress()
+    for written, wall_ms in ((100, 100_000), (100, 105_000), (300, 105_200), (300, 150_000)):
+        progress.sample(written, [ReplicaConnection(name="B", confirmed=written, replayed=100)], wall_ms)
+
+    primary, replica = replica_statuses(
+        "A", Wording(), progress, in_sync=["A", "B"], remarked=[], late={"B": 100}, excluded={}, wall_ms=150_000
+    )
+
+    assert "200 bytes and 45.0 s behind" in replica.words
+    assert 45_000 == primary.until_ms - replica.until_ms

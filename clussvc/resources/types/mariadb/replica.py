@@ -34,6 +34,7 @@ from clussvc.plugin.types import (
     package_hint,
 )
 from clussvc.resources.types.mariadb.backup import scheduler
+from clussvc.resources.types.mariadb.replication.drain import interrupt_replay
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.replication.reachability import connection_problem
 from clussvc.resources.types.mariadb.server import events, programs, settings
@@ -237,6 +238,8 @@ class MariaDBReplica(ReplicaType):
         if run.source is not None:
             server.kill()
         else:
+            if not run.is_restarting and not server.is_frozen:
+                interrupt_replay(run.follower.upstream, server)
             self.resource.stop_processes(self.resource.stop_left_ms())
 
     def terminate(self) -> None:

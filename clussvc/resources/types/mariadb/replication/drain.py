@@ -14,25 +14,28 @@ from clussvc.resources.types.mariadb.replication.upstream import Upstream
 from clussvc.resources.types.mariadb.server import demotion
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.process import Server
-from clussvc.resources.types.mariadb.server.session import ADMIN, Row
+from clussvc.resources.types.mariadb.server.session import ADMIN, Row, SqlError
 
 READERS_WAIT_S: Final = 0.5
 """How long a promotion lets the locks of readers delay the relay log, before each step against them."""
 ERROR_WAIT_S: Final = 1.0
 """How long a failed SQL thread gets to start again."""
+STOP_WAIT_S: Final = 1.0
+"""How long a stop waits for the transaction that is being applied."""
 _APPLIERS: Final = """
-SELECT state, LEFT(info, 200) AS info, trx_state, trx_rows_modified
+SELECT id, state, LEFT(info, 200) AS info, trx_state, trx_rows_modified
 FROM information_schema.processlist LEFT JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id
-WHERE command IN ('Slave_SQL', 'Slave_worker') OR user = 'system user' ORDER BY trx_rows_modified DESC
+WHERE command IN ('Slave_SQL', 'Slave_worker') ORDER BY trx_rows_modified DESC
 """
 _IN_TRANSACTION: Final = f"""
 SELECT id FROM information_schema.processlist JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id
 WHERE user NOT IN ('{ADMIN}', 'system user') AND command NOT IN ('Slave_SQL', 'Slave_worker')
 """  # noqa: S608
-_TABLE_IN_STATE: Final = re.compile(r" on table (\S+)")
+_OPEN_TABLES: Final = "SHOW OPEN TABLES WHERE In_use > 0"
+_ENGINE: Final = "SELECT engine FROM information_schema.tables WHERE table_schema = %s AND table_name = %s"
 _TABLE_IN_STATEMENT: Final = re.compile(r"[\w\s`]*?\b(?:TABLE|INTO|FROM|UPDATE|ON)\s+([\w.`$]+)", re.IGNORECASE)
 """It ends before the first literal, which could be a user's data."""
-_LOCK_WAIT: Final = re.compile(r"Waiting for .*(lock|table flush)")
+_LOCK_WAIT: Final = re.compile(r"Waiting.*(lock|flush)")
 
 
 def measure_backlog(upstream: Upstream, server: Server) -> Backlog | None:
@@ -41,7 +44,8 @@ def measure_backlog(upstream: Upstream, server: Server) -> Backlog | None:
     received = upstream.received | History.parse(status.get("Gtid_IO_Pos") or "")
     if server.history(server.probe).contains(received.position):
         return None
-    activities = map(describe_applier, server.probe.query(_APPLIERS))
+    in_use = [f"{row['Database']}.{row['Table']}" for row in server.probe.query(_OPEN_TABLES)]
+    activities = (describe_applier(applier, in_use) for applier in server.probe.query(_APPLIERS))
     return Backlog(
         size_bytes=_unapplied_bytes(server, status),
         age_ms=1000 * (status.get("Seconds_Behind_Master") or 0),
@@ -50,12 +54,14 @@ def measure_backlog(upstream: Upstream, server: Server) -> Backlog | None:
     )
 
 
-def describe_applier(applier: Row) -> str:
+def describe_applier(applier: Row, tables_in_use: list[str]) -> str:
     """Describe a replication thread. The rows show progress within a transaction, where the position stands still."""
-    table = _TABLE_IN_STATE.search(applier["state"] or "") or _TABLE_IN_STATEMENT.match(applier["info"] or "")
+    table = _TABLE_IN_STATEMENT.match(applier["info"] or "")
     parts = []
     if table:
         parts.append(f"on the table {table[1].replace('`', '')}")
+    elif tables_in_use and "rows_log_event" in (applier["state"] or ""):
+        parts.append(f"on the table {' or '.join(tables_in_use)}")  # Those of readers cannot be told apart.
     if applier["trx_rows_modified"]:
         parts.append(f"{applier['trx_rows_modified']:,} rows done")
     if _is_blocked(applier):
@@ -120,3 +126,21 @@ class Drain:
 def replay_error(upstream: Upstream) -> str:
     """Query why the relay log is not being applied; "" if it is."""
     return upstream.apply_error() or upstream.missing_backlog()
+
+
+def interrupt_replay(upstream: Upstream, server: Server) -> None:
+    """Roll back a long transaction of the relay log, for which a shutdown would wait. The next start repeats it."""
+    session = server.probe
+    deadline_s = time.monotonic() + STOP_WAIT_S
+    with contextlib.suppress(SqlError):
+        applied = server.history(session)
+        if measure_backlog(upstream, server) is None:
+            return
+        while time.monotonic() < deadline_s:
+            time.sleep(0.02)
+            if server.history(session) != applied:
+                return
+        engines = {session.value(_ENGINE, row["Database"], row["Table"]) for row in session.query(_OPEN_TABLES)}
+        if engines <= {"InnoDB"}:  # Other tables would keep half of the change.
+            for applier in session.query(_APPLIERS):
+                session.kill("CONNECTION", applier["id"])
