@@ -137,6 +137,13 @@ groups:
         annotations:
           summary: The database {{ $labels.group }} of {{ $labels.cluster }} has no backup from the last two days
 
+      - alert: ClussvcRestoreTestFailed
+        expr: max by (cluster, group) (clussvc_restore_test_failed) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The restore test of {{ $labels.group }} of {{ $labels.cluster }} has failed
+
       - alert: ClussvcArchiveBacklog
         expr: |
           max by (cluster, group, node) (clussvc_postgresql_archive_backlog_seconds or clussvc_mariadb_archive_backlog_seconds) > 600

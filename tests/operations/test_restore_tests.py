@@ -1,10 +1,13 @@
 """The schedule, the choice of a node and the reports of restore tests."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from clussvc.diagnostics.status.report import group_report
 from clussvc.model.operations import running
 from clussvc.operations.cluster import Failed
+from clussvc.replication.commands import restore_tests as commands
 from clussvc.replication.restore_tests.scheduler import RestoreTestScheduler, is_due
 from clussvc.replication.restore_tests.values import RECORD, SCHEDULE, Record, Result
 from cluster_cli.output.restore_tests import describe
@@ -43,6 +46,8 @@ def test_a_failure_is_reported_until_a_test_passes(world):
     status = assessed(world.access.config())
     text = describe(group_report(status, status.config.group_named("SQL")))
     assert "NODE3 restored full-1 up to 1970-01-02 00:00:00 UTC in 2s" in text
+    (card,) = commands.restore_tests(SimpleNamespace(call=world.send), "SQL")
+    assert ("Recovered up to", "1970-01-02 00:00:00 UTC") in card.facts
     names = "failed", "duration_seconds", "reached_timestamp_seconds"
     assert [[0], [2], [DAY_S]] == [samples(status, f"restore_test_{name}") for name in names]
 

@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import os
+import signal
 import time
 
 import pytest
@@ -101,7 +103,7 @@ def test_the_problems_last_until_a_test_passes(site):
     set_query(site, "select count(*) > 3 from orders")
     assert "returned false" in site.lab[1].cluster("replica", "test-restore", "SQL", timeout_s=120).stderr
 
-    site.run("replica", "setup-restore-tests", "SQL", "--query", "", "--folder", site.shared / "disk")
+    site.run("replica", "setup-restore-tests", "SQL", "--reset", "query", "--folder", site.shared / "disk")
     assert "was skipped" in site.lab[1].cluster("replica", "test-restore", "SQL", timeout_s=120).stderr
     assert {"restore-test-failed", "restore-test-skipped"} == problems(site)
 
@@ -109,18 +111,39 @@ def test_the_problems_last_until_a_test_passes(site):
     site.run("replica", "test-restore", "SQL")
 
     assert not problems(site)
-    site.run("replica", "setup-restore-tests", "SQL", "--folder", "")
+    site.run("replica", "setup-restore-tests", "SQL", "--reset", "folder")
 
 
-def test_a_cancelled_test_leaves_nothing(site):
+def start_endless_test(site):
     sign = site.shared / "querying"
+    sign.unlink(missing_ok=True)
     set_query(site, f"copy (select 1) to '{sign}'; select pg_sleep(600)")
     number = json.loads(site.run("replica", "test-restore", "SQL", "--no-wait", "--output", "json"))["number"]
     eventually(sign.exists, "the query runs", timeout_s=60)
     assert scratch_data(site)
+    return number
 
-    site.run("operation", "cancel", number)
+
+def processes(site, word):
+    return [one.pid for node in site.lab.nodes for one in node.processes() if word in " ".join(one.argv)]
+
+
+def test_a_cancelled_test_leaves_nothing(site):
+    site.run("operation", "cancel", start_endless_test(site))
 
     eventually(lambda: not scratch_data(site), "the data are removed", timeout_s=60)
-    assert not [one for node in site.lab.nodes for one in node.processes() if "restore-test" in " ".join(one.argv)]
-    assert not status_of(site.lab[1], "SQL")["restore_test"]["failed"]
+    assert not processes(site, "data-restore-test")
+    assert not problems(site)
+
+
+def test_a_crashed_test_is_repeated_without_its_orphaned_server(site):
+    start_endless_test(site)
+    before = status_of(site.lab[1], "SQL")["restore_test"]["passed"]
+    set_query(site, "select true")
+    (job,) = processes(site, "clussvc.service.job_main")
+
+    os.kill(job, signal.SIGKILL)
+
+    eventually(lambda: status_of(site.lab[1], "SQL")["restore_test"]["passed"] != before, "it passes", timeout_s=90)
+    assert not scratch_data(site)
+    assert not processes(site, "data-restore-test")

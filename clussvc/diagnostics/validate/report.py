@@ -21,6 +21,7 @@ from clussvc.diagnostics.validate.switchovers import switchover_findings
 from clussvc.diagnostics.validate.timing_findings import timing_findings
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.model.problems import Level, Problem
+from clussvc.replication.restore_tests.report import untested_backups
 
 _REFUTED_BY: Final = {
     "node-ready": ("resource-failed", "second-copy", "firewall"),
@@ -61,6 +62,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from verdict_findings(config, probes.verdicts)
     yield from suspension_findings(config, probes.groups, probes.suspension)
     yield from wait_findings(snapshot)
+    yield from untested_backups(snapshot)
     for resource, statuses in probes.farms.items():
         if resource in config.resources:
             yield from nlb_findings.farm_findings(config, config.resources[resource], statuses)

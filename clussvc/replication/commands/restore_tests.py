@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.user_input import units
@@ -14,10 +14,12 @@ from clussvc.replication.restore_tests.values import NEVER, SCHEDULE, time_text
 from cluster_cli.commands.administration import operation
 from cluster_cli.commands.cards import Card, Cell, group_cards
 from cluster_cli.commands.declaration import argument, change, option
-from cluster_cli.commands.kinds import GROUP, NODE, TEXT, NodePath, Word
+from cluster_cli.commands.kinds import GROUP, NODE, TEXT, Choice, NodePath, Word
 from cluster_cli.output import tables
 from cluster_cli.output.render import Screen, printable
 from cluster_cli.session import Session
+
+_SETTINGS: Final = ("schedule", "query", "database", "node", "folder")
 
 
 @change("replica test-restore")
@@ -43,16 +45,19 @@ def test_restore(session: Session, group: str, node: str | None) -> Screen:
 @option("--database", TEXT, "The database for that query.")
 @option("--node", NODE, "The preferred standby node.")
 @option("--folder", NodePath("directory"), "An existing directory for the scratch data.")
-def setup_restore_tests(session: Session, group: str, **given: str | None) -> Screen:
+@option("--reset", Choice(*_SETTINGS), "Remove this setting.")
+def setup_restore_tests(session: Session, group: str, reset: str | None, **given: str | None) -> Screen:
     """Show or change the settings of restore tests.
 
-    Options that are left out keep their values, and an empty one is reset.
+    Options that are left out keep their values.
     """
     replicas = Replicas(session, group)
     require_support(replicas)
+    if reset and not given[reset]:
+        given[reset] = ""
     if given["node"]:
         given["node"] = replicas.node(given["node"])["name"]
-    names = {key: f"RestoreTest{key.capitalize()}" for key in ("schedule", "query", "database", "node", "folder")}
+    names = {key: f"RestoreTest{key.capitalize()}" for key in _SETTINGS}
     present = replicas.properties()
     changes = {
         name: given[key] or None for key, name in names.items() if given[key] not in (None, present.get(name) or "")

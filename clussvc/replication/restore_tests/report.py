@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, cast
 
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.diagnostics.rules.subjects import of_resource
-from clussvc.diagnostics.snapshot import Snapshot
+from clussvc.diagnostics.snapshot import Snapshot, about_resource
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
-from clussvc.replication.restore_tests.values import Record, Result, schedule_of
+from clussvc.replication.restore_tests.values import LEVEL, SCHEDULE, Record, Result, schedule_of
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import RestoreTestResult, RestoreTestStatus
@@ -59,3 +59,15 @@ def unproven_backups(snapshot: Snapshot) -> Iterator[Problem]:
                 next_step=advice(intro, "replica test-restore", group=group),
                 since_ms=1_000 * record.skipped.started_s,
             )
+
+
+def untested_backups(snapshot: Snapshot) -> Iterator[Problem]:
+    """In validation, offer restore tests for backups that were set up without them."""
+    config = snapshot.config
+    for service in replications(config) if config.level >= LEVEL else ():
+        values = service.properties
+        if values.get("BackupStanza") and not values.get(SCHEDULE) and not service.is_standby_cluster:
+            group = config.groups[service.primary.group].name
+            remedy = advice("Schedule them:", "replica setup-restore-tests", {"schedule": "@daily"}, group=group)
+            subject = about_resource(config, service.primary, "groups")
+            yield subject.warning("backups-untested", f"The backups of {group} have no restore tests", remedy)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
 from typing import Any, Final, Literal
@@ -45,6 +45,11 @@ def schedule_of(values: Mapping[str, Any]) -> str:
 def default_restore_tests(values: Mapping[str, Any], level: int) -> dict[str, str]:
     """Return the properties to add when backups are set up for the first time, at this functional level."""
     return {SCHEDULE: DEFAULT_SCHEDULE} if level >= LEVEL and not values.get(SCHEDULE) else {}
+
+
+def concerns_only_tests(changed: Iterable[str]) -> bool:
+    """Return whether all these properties belong to restore tests, so that the live server needs no reload."""
+    return {name.casefold() for name in changed} <= {known.name.casefold() for known in RESTORE_TEST_PROPERTIES}
 
 
 def time_text(unix_s: int) -> str:

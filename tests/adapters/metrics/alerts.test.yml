@@ -152,6 +152,7 @@ tests:
       - {series: 'clussvc_replica_in_sync{cluster="C", group="SQL", node="N3", instance="a"}', values: '0x90'}
       - {series: 'clussvc_replica_excluded{cluster="C", group="SQL", node="N3", instance="a"}', values: '1x90'}
       - {series: 'clussvc_postgresql_commits_blocked{cluster="C", group="SQL", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_restore_test_failed{cluster="C", group="SQL", instance="a"}', values: '1x90'}
       - {series: 'clussvc_postgresql_backup_failed{cluster="C", group="SQL", instance="a"}', values: '1x90'}
       - {series: 'clussvc_postgresql_backups_configured{cluster="C", group="SQL", instance="a"}', values: '1x90'}
       - {series: 'clussvc_postgresql_archive_backlog_seconds{cluster="C", group="SQL", node="N2", instance="a"}', values: '700x90'}
@@ -177,6 +178,11 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: C, group: SQL, severity: page}
             exp_annotations: {summary: The database SQL of C has too few replicas to acknowledge commits}
+      - eval_time: 70m
+        alertname: ClussvcRestoreTestFailed
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, severity: ticket}
+            exp_annotations: {summary: The restore test of SQL of C has failed}
       - eval_time: 70m
         alertname: ClussvcBackupFailed
         exp_alerts:

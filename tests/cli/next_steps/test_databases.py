@@ -92,3 +92,10 @@ def test_a_changed_address(user):
     user.access.warn(f"{APP} IP", RESTART_PENDING_KEY, f"{RESTART_PENDING_PREFIX}Address")
     user.fix("primary-address-mismatch")
     user.fix("primary-address-pending")
+
+
+@covers("backups-untested")
+def test_backups_without_restore_tests(user):
+    user.run("cluster resource set '{app} Replica' BackupStanza=app BackupOptions=repo1-path=/srv/backups")
+    user.view = "cluster validate"
+    user.fix("backups-untested")

@@ -33,7 +33,7 @@ from clussvc.plugin.types import (
     command,
     package_hint,
 )
-from clussvc.resources.types.mariadb.backup import scheduler
+from clussvc.resources.types.mariadb.backup import restore_test, scheduler
 from clussvc.resources.types.mariadb.replication.drain import interrupt_replay
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.replication.reachability import connection_problem
@@ -48,7 +48,7 @@ SOCKET_PATH_BYTES_MAX: Final = 107
 _CONNECTIONS: Final = "SELECT @@global.max_connections AS most, COUNT(*) AS open FROM information_schema.processlist"
 
 
-class MariaDBReplica(ReplicaType):
+class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
     """One replica of a MariaDB database."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -93,6 +93,7 @@ class MariaDBReplica(ReplicaType):
                 name="ProgramFolder", kind="S", doc="The directory of mariadbd and its tools, if they are not in PATH."
             ),
             *scheduler.PROPERTIES,
+            *restore_test.PROPERTIES,
             *NODE_PROPERTIES,
         ),
         looks_alive_interval_ms=1_000,
@@ -119,7 +120,7 @@ class MariaDBReplica(ReplicaType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check the paths, the ports and the names of the settings."""
         layout = Layout.of(values)
-        problems = settings.problems(layout.settings) + scheduler.problems(values)
+        problems = settings.problems(layout.settings) + scheduler.problems(values) + restore_test.problems(values)
         for name in ("Folder", "ProgramFolder"):
             path = str(values.get(name) or "/")
             if not path.startswith("/") or any(character.isspace() or character in "'\"\\" for character in path):
@@ -249,6 +250,8 @@ class MariaDBReplica(ReplicaType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply the password and the dynamic settings. Return False if something needs a restart."""
+        if restore_test.concerns_only_tests(changed):
+            return True
         if self.info.needing_restart(changed):
             return False
         local, layout = self._local, self._layout()

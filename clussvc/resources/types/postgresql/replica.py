@@ -28,7 +28,7 @@ from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
-from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES
+from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, concerns_only_tests
 from clussvc.replication.rules.takeover import Backlog
 from clussvc.replication.sdk.kept_data import KeptData
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
@@ -379,6 +379,8 @@ class PostgreSQLReplica(RestoreTestable):
 
         The follower thread applies a changed LeaderAddress.
         """
+        if concerns_only_tests(changed):
+            return True
         names = {name.casefold() for name in changed}
         self._prepare()
         if self._process and not self._is_repairing and (rejected := self._process.configure(names)):

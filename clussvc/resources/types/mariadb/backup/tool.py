@@ -6,6 +6,7 @@ also suits an NFS export that squashes root. That user may be unable to read Pyt
 
 from __future__ import annotations
 
+import contextlib
 import encodings.ascii
 import encodings.cp1252
 import encodings.latin_1  # noqa: F401
@@ -24,6 +25,7 @@ import pymysql.cursors  # noqa: F401
 
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError
+from clussvc.resources.types.mariadb.backup import examination, scratch_server
 from clussvc.resources.types.mariadb.backup.archive import Archiver, archived_part, locked, logged_history
 from clussvc.resources.types.mariadb.backup.base_backup import BaseBackup
 from clussvc.resources.types.mariadb.backup.client import ANSWER, PROGRESS, REQUEST_VARIABLE
@@ -156,6 +158,15 @@ class Actions:
         require_archived(self._repository, plan)
         recovery = Recovery(self._repository, plan, self._layout, GuardedPath(scratch), self._progress)
         return asdict(recovery.run(resume=resume))
+
+    def examine(self, scratch: str, query: str, database: str) -> list[list[object]]:
+        """Check the tables of a finished restore, and return the first value of the query."""
+        directory = GuardedPath(scratch)
+        session = scratch_server.connect(self._layout, directory)
+        session.read_timeout_s = examination.TABLE_TIMEOUT_S
+        with scratch_server.running(self._layout, directory), contextlib.closing(session):
+            examination.check_tables(session, self._progress)
+            return examination.run_query(session, query, database) if query else []
 
 
 def _row(backup: Backup) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from clussvc.plugin.operations import Kind, Plan, Planner, Run, Step, api
 from clussvc.replication.operations.replica_set import failure
+from clussvc.replication.restore_tests.values import LEVEL, default_restore_tests
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations.database import Database
 from clussvc.resources.types.mariadb.values import REPLICA_TYPE
@@ -78,7 +79,11 @@ def create_stanza(run: Run, _: None) -> None:
 def store_settings(run: Run, _: None) -> None:
     """Set the properties."""
     database = Database(run, run.state["group"])
-    run.change(database.change_of(_changes(database, run.arguments)))
+    changes = _changes(database, run.arguments)
+    present = database.properties()
+    if not present.get("BackupStanza"):
+        changes |= default_restore_tests(present, LEVEL)
+    run.change(database.change_of(changes))
 
 
 def take_backup(run: Run, _: None) -> None:

@@ -55,6 +55,7 @@ class Session:
         """``user`` is the account in the server, and ``owner`` the user that runs the server."""
         self._socket, self._password, self._user = socket, password, user
         self._owner = owner
+        self.read_timeout_s = TIMEOUT_S
         self._connection: Any = None
         self._lock = threading.Lock()
 
@@ -115,7 +116,7 @@ class Session:
             ssl_disabled=True,
             autocommit=None,
             connect_timeout=TIMEOUT_S,
-            read_timeout=TIMEOUT_S,
+            read_timeout=self.read_timeout_s,
             write_timeout=TIMEOUT_S,
             cursorclass=pymysql.cursors.DictCursor,
         )

@@ -101,7 +101,8 @@ class Repository:
         return {name: each for name, each in found.items() if re.match(pattern, name)}
 
     def _info(self, *options: str) -> Any:
-        (stanza,) = json.loads(self.call("info", "--output=json", *options))
+        # With a wrong passphrase, the message quotes random bytes without escaping them.
+        (stanza,) = json.loads(self.call("info", "--output=json", *options), strict=False)
         for status in (each["status"] for each in stanza["repo"]):
             if re.match(r"\[(Format|Crypto)Error\]", status["message"]):
                 raise self.failure("its info file is damaged, or repo1-cipher-type or repo1-cipher-pass is wrong")

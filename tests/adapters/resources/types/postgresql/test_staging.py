@@ -8,11 +8,14 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.replication.restore_tests import scratch
 from clussvc.resources.types.postgresql.backup import pgbackrest, staging
 from clussvc.resources.types.postgresql.jobs import backup, restore
 from clussvc.resources.types.postgresql.jobs.job import Job
+from clussvc.resources.types.postgresql.replica import PostgreSQLReplica
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import conf_text
+from tests.lab.restore_tests import contents, damaged
 from tests.postgresql.backup_site import needs_pgbackrest
 
 pytestmark = [
@@ -39,13 +42,13 @@ def context():
     """A server with a WAL directory. Since its backup, it has dropped a tablespace and raised a limit."""
     with tempfile.TemporaryDirectory(prefix="clussvc-staging-") as directory:
         values = {"Folder": directory, "Port": 5432, "User": "postgres", "ProgramFolder": "", "BackupStanza": "SQL"}
-        values["BackupOptions"] = (f"repo1-path={directory}/repository",)
+        values["BackupOptions"] = (f"repo1-path={directory}/repository", "job-retry=0")
         context = Job(node="NODE1", values=values, other_values=values, progress=lambda _: None)
         layout, log = context.layout, f"--log={directory}/log"
         for name in ("", "dropped", "created", pgbackrest.STATE):
             data_sets.make_directory(layout, layout.directory / name)
         layout.write(pgbackrest.CONFIG, pgbackrest.config_text(values))
-        run(context, "initdb", "--no-sync", "--wal-segsize=1", f"--waldir={directory}/wal")
+        run(context, "initdb", "--no-sync", "--data-checksums", "--wal-segsize=1", f"--waldir={directory}/wal")
         settings = ["listen_addresses=", f"unix_socket_directories={directory}", "fsync=off", "archive_mode=on"]
         layout.write(
             "data/postgresql.conf",
@@ -148,3 +151,33 @@ def test_a_replay_never_writes_to_a_tablespace_of_the_running_server(context):
         latest(context)
 
     assert before == {each: each.stat().st_mtime_ns for each in location.rglob("*")}
+
+
+def restore_test(context):
+    job = scratch.ScratchJob(values=context.values, progress=lambda _: None)
+    return scratch.run_test(PostgreSQLReplica, job, PostgreSQLReplica.archived_position(job))
+
+
+def test_a_restore_test_has_its_own_tablespaces_and_finds_a_damaged_page(context):
+    location = data_sets.make_directory(context.layout, context.layout.directory / "tested")
+    sql(context, f"create tablespace tested location '{location}'", "create unlogged table public.u as select 1")
+    table = "create table public.v tablespace tested as select 1"
+    ((name,),) = sql(context, table, "checkpoint", "select pg_relation_filepath('public.v')")
+    with damaged(context.layout.data / name):
+        backup.take(context, "full")
+    before = contents(location)
+
+    assert "public.v of postgres cannot be read" in restore_test(context).reason
+    assert before == contents(location)
+
+
+def test_a_restore_test_finds_damage_in_an_uncompressed_last_segment(context):
+    config = pgbackrest.config_text(context.values).replace("compress-type=lz4", "compress-type=none")
+    context.layout.write(pgbackrest.CONFIG, config)
+    backup.take(context, "full")
+    sql(context, "create table public.w as select 'needle'")
+    backup.archive_now(context)
+    last = Path(max(context.layout.directory.glob("repository/archive/SQL/*/*/*-*")))
+
+    with damaged(last, last.read_bytes().index(b"needle")):
+        assert "is damaged" in restore_test(context).reason
