@@ -74,7 +74,6 @@ class Machine:
     def crash(self):
         self.server.kill()
         self.server.process.wait(60_000)
-        self.layout.socket.unlink(missing_ok=True)  # PyMySQL does not close a socket whose connection was refused.
 
     def remove(self):
         if self.server is not None:

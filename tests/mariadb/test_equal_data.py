@@ -41,7 +41,7 @@ def test_a_primary_that_crashes_in_xa_commit_gets_that_commit(database):
 
 
 def test_a_primary_that_cannot_commit_is_repaired_or_reported(database):
-    primary, *_ = database.settle()
+    primary, acknowledger, _ = database.settle()
     database.wait_for_text(": ok", "status")
     database.sql(primary, "SET GLOBAL read_only = 1, event_scheduler = ON")
     database.wait_for_result(primary, "SELECT @@read_only", "0")
@@ -51,6 +51,8 @@ def test_a_primary_that_cannot_commit_is_repaired_or_reported(database):
         try:
             database.wait_for_text("DB cannot commit", "status")
             database.wait_for_text("root@localhost", "validate")
+            acknowledger.cluster("resource", "restart", "DB Replica", "--node", acknowledger.name, "--timeout", "15")
+            assert "cannot reach port" not in primary.cluster("status").stdout
         finally:
             session = database.sql(primary, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SL%'")
             database.run_sql(primary, f"KILL {session}")

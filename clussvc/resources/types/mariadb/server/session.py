@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import pwd
+import socket as sockets
 import threading
 from collections.abc import Callable
 from typing import Any, Final
@@ -109,7 +110,8 @@ class Session:
         self._connection = connection
 
     def _log_in(self, pymysql: Any, socket: str) -> Any:
-        return pymysql.connect(
+        connection = pymysql.connect(
+            defer_connect=True,
             unix_socket=socket,
             user=self._user,
             password=self._password(),
@@ -120,6 +122,14 @@ class Session:
             write_timeout=TIMEOUT_S,
             cursorclass=pymysql.cursors.DictCursor,
         )
+        # PyMySQL would not close a socket of its own whose connection is refused.
+        with contextlib.ExitStack() as on_error:
+            stream = on_error.enter_context(sockets.socket(sockets.AF_UNIX))
+            stream.settimeout(TIMEOUT_S)
+            stream.connect(socket)
+            connection.connect(stream)
+            on_error.pop_all()
+        return connection
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None

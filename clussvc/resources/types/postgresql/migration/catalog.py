@@ -42,7 +42,7 @@ select array(select extname from pg_extension) as extensions,
        array(select distinct split_part(unnest(attoptions), '=', 1) from pg_attribute
              where attrelid >= 16384 and not attisdropped) as column_options,
        array(select oid::regclass::text from pg_class
-             where relpersistence = 'u' and relkind = 'r' limit 100) as unlogged
+             where relpersistence = 'u' and relkind = 'r' limit 1000) as unlogged
 """
 _COPIED: Final = ("global", "base", "pg_xact", "pg_multixact", "pg_subtrans")
 _EMPTY: Final = (

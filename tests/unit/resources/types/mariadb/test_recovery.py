@@ -1,8 +1,10 @@
 """How a crashed primary decides whether to drop the transactions that no replica has."""
 
 import math
+import threading
 from types import SimpleNamespace
 
+from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.replication import local_replica
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica, Recovery
 
@@ -26,3 +28,21 @@ def test_a_restart_that_is_faster_than_the_failover_waits_for_the_successor(tmp_
 
 def test_a_primary_that_is_elected_again_keeps_everything(tmp_path, monkeypatch):
     assert [None, None, Recovery.COMMIT] == list(choices(tmp_path, monkeypatch, OWN, "", OWN))
+
+
+def test_a_clone_is_removed_if_the_replica_was_promoted_meanwhile(tmp_path, monkeypatch):
+    def fetch():
+        incoming.mkdir()
+        replica.follower.is_primary = True
+        return True
+
+    incoming = GuardedPath(tmp_path, "incoming")
+    monkeypatch.setattr(local_replica, "Listener", lambda *_: None)
+    replica = LocalReplica(None, SimpleNamespace(peer_port=0, incoming=incoming))
+    replica.follower = SimpleNamespace(lock=threading.Lock(), awaits_clone=False, is_primary=False)
+    monkeypatch.setattr(replica, "_fetch", fetch)
+
+    replica._rebuild("diverged")
+
+    assert replica.follower.is_primary
+    assert not incoming.exists()
