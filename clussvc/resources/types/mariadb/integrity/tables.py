@@ -114,9 +114,9 @@ def describe_risks(tables: Collection[Table], join: Callable[[list[str]], str] =
     return texts
 
 
-def adoption_warnings(data: GuardedPath) -> list[str]:
+def adoption_warnings(data: GuardedPath, join: Callable[[list[str]], str] = ", ".join) -> list[str]:
     """Return sentences that name every table at risk."""
-    texts = describe_risks(TableScanner(data).scan(), ", ".join)
+    texts = describe_risks(TableScanner(data).scan(), join)
     return [text[0].upper() + text[1:] for text in texts.values() if text]
 
 

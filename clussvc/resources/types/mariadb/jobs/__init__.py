@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.plugin import masking
+from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.jobs import ClusterError, Job, job
 from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.integrity.tables import adoption_warnings
@@ -86,6 +87,7 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
     return {
         "problems": problems,
         "warnings": warnings,
+        "tables": adoption_warnings(source, list_names),  # Short enough for the state of the operation.
         "values": {**values, "Settings": settings},
         "running": is_running,
         "size": size_of(source),

@@ -117,7 +117,7 @@ def check_adoption(run: Run, _: None) -> None:
     source = _check(run, Creation(given["group"], given["creation"]), node, given["data"], given["config"])
     if source["running"]:
         raise Failed(1, f"A server is running on {given['data']}. Stop and disable it, and repeat this.", "not-ready")
-    run.save(values=source["values"], target=source["target"])
+    run.save(values=source["values"], target=source["target"], tables=source.get("tables", []))
 
 
 def create_groups(run: Run, _: None) -> None:
@@ -199,6 +199,7 @@ def start_replicas(run: Run, _: None) -> None:
     if "readers" in state:
         run.change(api.group.online(state["readers"]))
     summary = f"{state['group']} is online on {state['node']}. Its data are now in {state['target']}."
+    summary = "\n".join([summary, *state.get("tables", ())])
     run.set_result(summary=summary, group=state["group"], node=state["node"], data=state["target"])
 
 
