@@ -236,3 +236,18 @@ def test_a_blocked_replay_lowers_the_rank_and_does_not_hold_up_a_promotion(datab
         database.command("group", "SQL", f"/moveto:{blocked.name}", "/wait:20")
         assert reader.wait(10)
     assert "f|0" == database.query(blocked, "select pg_is_in_recovery(), count(*) from pgbench_branches")
+
+
+def test_unlogged_tables_are_named_until_they_are_logged_or_accepted(database):
+    def sql(name, statement):
+        done = primary.run(*PSQL, "-d", name, "-c", statement)
+        assert not done.returncode, done.stderr
+
+    primary = database.primary
+    sql("postgres", "create database shop")
+    sql("shop", "create unlogged table cache (n int primary key); create unlogged table carts (n int)")
+    wait_until(lambda: "shop.public.cache" in primary.cluster("status").stdout, "status names them", limit_s=40)
+    assert "shop.public.carts" in primary.cluster("validate").stdout
+
+    sql("shop", "alter table carts set logged; comment on table cache is 'clussvc: disposable'")
+    wait_until(lambda: "shop.public" not in primary.cluster("status").stdout, "the warning ends", limit_s=40)

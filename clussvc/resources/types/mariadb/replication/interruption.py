@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 INTERVAL_S: Final = 0.003
+_PIDFD_OPEN: Final = 434
 _PIDFD_GETFD: Final = 438
 _SO_PEERNAME: Final = 28
 """Unlike getpeername, this option also answers while the socket is connecting."""
@@ -25,7 +26,9 @@ _ADDRESS_BYTES: Final = {socket.AF_INET: 16, socket.AF_INET6: 28}
 def interrupt(process: int, thread: int, port: int, stopped: threading.Event) -> None:
     """Interrupt a thread of the server until ``stopped``. If that is not permitted, the thread takes its second."""
     with contextlib.suppress(OSError), contextlib.ExitStack() as cleanup:
-        pidfd = os.pidfd_open(process)
+        pidfd = ctypes.CDLL(None).syscall(_PIDFD_OPEN, process, 0)
+        if pidfd < 0:
+            return
         cleanup.callback(os.close, pidfd)
         while not stopped.wait(INTERVAL_S):
             status = Path(f"/proc/{process}/task/{thread}/status").read_text(encoding="utf-8")
