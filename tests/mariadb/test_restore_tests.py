@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.restore_tests import contents, damaged, missing, next_scheduled, status_of
 from tests.mariadb.support import NEEDS_MARIADB
+from tests.postgresql.restore.damage import contents, damaged, missing, next_scheduled, status_of
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB

@@ -14,7 +14,7 @@ from clussvc.model.user_input import units
 from clussvc.replication.replica_type import RebuildableType
 from clussvc.replication.restore_tests.values import SCHEDULE, schedule_of
 from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.types.application.cron import CronSchedule
+from clussvc.resources.sdk.cron import CronSchedule
 
 if TYPE_CHECKING:
     from clussvc.resources.sdk.jobs import Job

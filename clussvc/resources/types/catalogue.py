@@ -47,7 +47,7 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "Leadership": ("leadership:Leadership", 3),
     "MariaDB Primary": ("mariadb.primary:MariaDBPrimary", 1),
     "MariaDB Reader": ("mariadb.reader:MariaDBReader", 1),
-    "MariaDB Replica": ("mariadb.replica:MariaDBReplica", 1),
+    "MariaDB Replica": ("mariadb.replica:MariaDBReplica", 2),
     "Message Queuing": ("messaging.message_queuing:MessageQueuing", 3),
     "Message Trigger": ("messaging.message_trigger:MessageTrigger", 2),
     "Mirror Replica": ("mirror.replica:MirrorReplica", 1),

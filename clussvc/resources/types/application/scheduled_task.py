@@ -19,8 +19,8 @@ from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.change_checks import command_line_verdicts
+from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.application.cron import CronSchedule
 from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.application.settings import warn_if_exposed
 from clussvc.resources.types.base import Process, Resource, ResourceType, text_property

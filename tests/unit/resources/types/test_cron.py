@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from clussvc.resources.types.application.cron import CronSchedule
+from clussvc.resources.sdk.cron import CronSchedule
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.application.cron import CronSchedule
+from clussvc.resources.sdk.cron import CronSchedule
 
 NEVER: Final = "never"
 DEFAULTS: Final = {"BackupFullSchedule": "0 1 * * sun", "BackupIncrementalSchedule": "0 1 * * *"}

@@ -10,8 +10,8 @@ import pytest
 
 from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, TerminateResource
 from clussvc.model.states import ResourceState
+from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.application.cron import CronSchedule
 from clussvc.resources.types.application.scheduled_task import ScheduledTask
 from tests.adapters.resources.conftest import alive, read_pid, spec
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable

@@ -15,8 +15,8 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.replica import PostgreSQLReplica
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import conf_text
-from tests.lab.restore_tests import contents, damaged
 from tests.postgresql.backup_site import needs_pgbackrest
+from tests.postgresql.restore.damage import contents, damaged
 
 pytestmark = [
     pytest.mark.suite("adapters"),

@@ -1,4 +1,4 @@
-"""Cron schedules of Scheduled Tasks: five crontab fields, a nickname such as ``@daily``, or ``every 15m``.
+"""Cron schedules: five crontab fields, a nickname such as ``@daily``, or ``every 15m``.
 
 APScheduler computes the times, but its crontab parser is not used. It counts weekdays from Monday and requires both the
 day and the weekday to match, whereas cron counts from Sunday and accepts either.

@@ -9,8 +9,8 @@ import time
 import pytest
 
 from cluster_cli.lab.lab import eventually
-from tests.lab.restore_tests import contents, damaged, missing, next_scheduled, status_of
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
+from tests.postgresql.restore.damage import contents, damaged, missing, next_scheduled, status_of
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.xdist_group("restore-tests"), needs_pgbackrest]
 ISOLATED = """pg_is_in_recovery() and current_setting('archive_mode') = 'off'
