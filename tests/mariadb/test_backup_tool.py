@@ -13,6 +13,7 @@ import pytest
 from clussvc.plugin.jobs import ClusterError, Job
 from clussvc.resources.types.mariadb.backup import scratch_server
 from clussvc.resources.types.mariadb.backup.client import BackupTool
+from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY, write_files
 from tests.mariadb.support import NEEDS_MARIADB, SMALL
@@ -173,3 +174,30 @@ def test_damage_and_gaps_are_found_and_old_backups_expire(primary):
         assert labels == [backup["label"] for backup in primary.call("inspect")["backups"]]
         assert not list(primary.stanza.glob("archive/*/*.binlog.z"))
     assert ["1,2,3,4"] == primary.restored()
+
+
+def test_backups_under_load_restore_all_kinds_of_tables_without_touching_live_files(primary):
+    outside = primary.layout.folder / "outside"
+    primary.layout.make_directory(outside)
+    checksums = "CHECKSUM TABLE shop.t, shop.renamed, other.moved, shop.later, shop.aria, shop.big; XA RECOVER"
+    with primary.running():
+        primary.sql("CREATE DATABASE other; CREATE TABLE other.old SELECT 1 AS n")
+        primary.sql(f"CREATE TABLE other.far (n INT) DATA DIRECTORY '{outside}'; INSERT INTO other.far VALUES (1)")
+        set_up(primary)
+        primary.sql("RENAME TABLE other.old TO shop.renamed; CREATE TABLE shop.aria (n INT) ENGINE=Aria")
+        load = "".join(f"INSERT INTO shop.t VALUES ({number}); DO SLEEP(0.005);" for number in range(2, 1_000))
+        with subprocess.Popen(["mariadb", "--no-defaults", "-S", primary.layout.socket, "-e", load]):
+            assert "diff" == primary.call("backup", kind="diff")["type"]
+        primary.sql("RENAME TABLE other.far TO other.moved; INSERT other.moved VALUES (2); INSERT shop.aria VALUES (1)")
+        primary.sql(f"CREATE TABLE shop.later (n INT) DATA DIRECTORY '{outside}'; INSERT INTO shop.later VALUES (1)")
+        primary.sql("CREATE TABLE shop.big SELECT REPEAT('x', 5000000) AS text")
+        primary.sql("XA START 'open'; INSERT INTO shop.t VALUES (0); XA END 'open'; XA PREPARE 'open'")
+        assert primary.call("archive")["last_backup_s"]
+        expected = primary.sql(checksums).split()
+
+        primary.layout.write(primary.layout.data / lineage.FILE, "in-doubt")
+        assert not primary.call("archive")["last_backup_s"]
+    live = {path: status.st_mtime_ns for path, status in outside.descendants()}
+
+    assert expected == primary.restored(checksums)
+    assert live == {path: status.st_mtime_ns for path, status in outside.descendants()}

@@ -89,12 +89,18 @@ def test_an_empty_group_is_restored_from_a_named_repository(database, repository
     database.command("mariadb", "backup", "DB")
     new = Database(database.lab, "NEW", f"{MOUNT_POINT}/new")
     values = f"address={NETWORK}.203/{PREFIX}", "port=3308", f"folder={new.folder}", "new=0"
-    new.command("group", "create", "NEW", "--template", "mariadb-ha", *values)
+    new.command("group", "create", "NEW", "--template", "mariadb-ha", f"read={NETWORK}.204/{PREFIX}", *values)
     new.set_settings()
 
     restore(new, "--latest", "--repository", repository, "--stanza", "DB")
 
     assert_rows(new, "6")
+
+    new.command("group", "start", "NEW Read", "--timeout", "60")
+    restore(new, "--latest", "--repository", repository, "--stanza", "DB")
+    assert_rows(new, "6")
+    new.wait_for_text("Online", "group", "NEW Read", "/status")
+    new.command("group", "stop", "NEW Read", "--timeout", "60")
     remove(new)
 
 

@@ -17,6 +17,7 @@ from clussvc.resources.types.mariadb.backup.archive import Archiver, logged_hist
 from clussvc.resources.types.mariadb.backup.files import CHUNK_BYTES, Stream, write_record, write_stream
 from clussvc.resources.types.mariadb.backup.records import Backup, Timeline
 from clussvc.resources.types.mariadb.backup.repository import BACKUP_RECORD, BACKUP_STREAM, PARTIAL, Repository
+from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
@@ -74,6 +75,7 @@ class BaseBackup:
                 lsn=int(self._note("*_checkpoints", r"to_lsn = (\d+)")[1]),
                 timeline=timeline.number,
                 segment=timeline.segments,
+                lineage=lineage.read(self._layout.data),
                 version=self._session.value("SELECT @@version"),
                 settings={name: wanted[name] for name in settings.FIXED_AT_CREATION if name in wanted},
                 size_bytes=max(self._data_bytes(), stream.size_bytes),

@@ -65,7 +65,7 @@ class Backup:
     type: str
     parent: str
     is_substitute: bool
-    """Whether it is full only because an incremental one was impossible. Retention does not count those."""
+    """Whether it is full only because an incremental one was impossible."""
     start_s: int
     stop_s: int
     history: str
@@ -74,11 +74,17 @@ class Backup:
     timeline: int
     segment: int
     """The last segment of ``timeline`` before the backup began."""
+    lineage: str
     version: str
     settings: Mapping[str, str]
     """The options without which no server can use the data."""
     size_bytes: int
     stream: Stream
+
+    @property
+    def is_counted(self) -> bool:
+        """Whether it counts for the retention and for the schedule of full backups."""
+        return self.type == "full" and not self.is_substitute
 
     def leads_to(self, timeline: Timeline) -> bool:
         """Return whether the timeline has all its transactions."""

@@ -22,6 +22,7 @@ from clussvc.resources.types.mariadb.backup.records import Backup, Segment
 from clussvc.resources.types.mariadb.backup.recovery_plan import RecoveryPlan
 from clussvc.resources.types.mariadb.backup.repository import BACKUP_STREAM, Repository
 from clussvc.resources.types.mariadb.backup.scratch_server import RELAY_LOG
+from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.server import events
 from clussvc.resources.types.mariadb.server.gtid import Gtid, History
 from clussvc.resources.types.mariadb.server.layout import Layout
@@ -71,6 +72,7 @@ class Recovery:
             for path in self._data.glob(pattern):
                 path.unlink()
         (self._data / CLONED_HISTORY).write_text(str(self._reached))
+        (self._data / lineage.FILE).write_text(plan.chain[-1].lineage)
         self._call("sync", "--file-system", str(self._data))
         restored = Restored(
             backup=plan.chain[-1].label,

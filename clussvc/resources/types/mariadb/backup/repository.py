@@ -122,7 +122,7 @@ class Repository:
 
     def expire(self, keep: int) -> None:
         """Delete the backups before the last ``keep`` full ones, and the segments that only they need."""
-        counted = [backup for backup in self.backups() if backup.type == "full" and not backup.is_substitute]
+        counted = [backup for backup in self.backups() if backup.is_counted]
         if len(counted) < keep:
             return
         oldest = counted[-keep]

@@ -50,7 +50,7 @@ def problems(values: Mapping[str, Any]) -> list[str]:
 
 def due_backups(values: Mapping[str, Any], summary: Mapping[str, Any]) -> dict[str, float]:
     """Return when each type of backup is due, given the tool's summary of the repository."""
-    return due_times(values, LastBackups(any_s=summary["last_backup_s"], full_s=summary["last_full_backup_s"]))
+    return due_times(values, LastBackups(any_s=summary["last_backup_s"], full_s=summary["counted_full_s"]))
 
 
 def stamp_file(layout: Layout) -> GuardedPath:

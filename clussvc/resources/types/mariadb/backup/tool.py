@@ -34,6 +34,7 @@ from clussvc.resources.types.mariadb.backup.records import Backup, Timeline
 from clussvc.resources.types.mariadb.backup.recovery import Recovery
 from clussvc.resources.types.mariadb.backup.recovery_plan import Target, plan_recovery, require_archived
 from clussvc.resources.types.mariadb.backup.repository import Repository, create_stanza, stanza_exists
+from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import ADMIN, Session
@@ -59,6 +60,10 @@ class Actions:
         if self._shows_progress and time.monotonic() > self._shown_s + PROGRESS_INTERVAL_S:
             self._shown_s = time.monotonic()
             _print(PROGRESS + text)
+
+    def close(self) -> None:
+        """Log out, or the server would log an aborted connection."""
+        self._session.close()
 
     def is_used(self) -> bool:
         """Return whether the stanza has an archive. Fails if that is from another database."""
@@ -90,7 +95,12 @@ class Actions:
         if not demoted:
             self._require_primary()
         timeline = Archiver(self._repository, self._layout, self._session).run()
-        return _summary(self._repository.backups(), timeline)
+        return _summary(self._own_backups(), timeline)
+
+    def _own_backups(self) -> list[Backup]:
+        """Leave out the backups from before a crash that left the data in doubt, so that a new one is due."""
+        own = lineage.read(self._layout.data)
+        return [backup for backup in self._repository.backups() if backup.lineage == own]
 
     def _require_primary(self) -> None:
         if not self._layout.primary_mark.exists():
@@ -108,8 +118,9 @@ class Actions:
 
     def _recent(self, kind: str, since_s: float) -> Backup | None:
         timeline = Archiver(self._repository, self._layout, self._session).run()
-        for backup in reversed(self._repository.backups()):
-            if backup.stop_s >= since_s and backup.is_current(timeline) and (kind != "full" or not backup.parent):
+        for backup in reversed(self._own_backups()):
+            suffices = kind != "full" or backup.is_counted
+            if backup.stop_s >= since_s and backup.is_current(timeline) and suffices:
                 return backup
         return None
 
@@ -177,12 +188,14 @@ def _row(backup: Backup) -> dict[str, Any]:
 
 def _summary(backups: list[Backup], timeline: Timeline) -> dict[str, Any]:
     current = [backup for backup in backups if backup.is_current(timeline)]
+    oldest_s = current[0].stop_s if current else 0
     return {
         "timeline": timeline.number,
         "archived_s": timeline.archived_s,
         "has_gap": bool(backups) and not current,
         "last_backup_s": max((backup.stop_s for backup in current), default=0),
         "last_full_backup_s": max((backup.stop_s for backup in current if backup.type == "full"), default=0),
+        "counted_full_s": max((backup.stop_s for backup in current if backup.is_counted), default=oldest_s),
         "longest_s": max((backup.stop_s - backup.start_s for backup in current), default=0),
     }
 
@@ -216,6 +229,7 @@ def main() -> None:
     except OSError as error:
         remedy = f"Check the mount and the free space, and that {user} has access and the same user id on all nodes"
         answer = {"code": "backup-failed", "error": f"{error}. {remedy}"}
+    actions.close()
     _print(ANSWER + json.dumps(answer))
 
 

@@ -22,6 +22,10 @@ from clussvc.resources.types.postgresql.operations.recovery_target import utc_ti
 from clussvc.resources.types.postgresql.operations.reports import dismissing
 from clussvc.resources.types.postgresql.operations.repository import other_repository, time_text
 
+_STRICT: Final = (
+    "Strict durability blocks commits until then, and a blocked commit holds up the clone. Turn it off first."
+)
+
 
 def target_of(given: Mapping[str, Any]) -> dict[str, Any]:
     """Return the target as the jobs take it. Raises Failed."""
@@ -148,7 +152,8 @@ def _effects(database: Database, lost: str) -> list[str]:
     down = [node["name"] for node in database.nodes if not node["up"]]
     return [
         f"This discards {lost}, and disconnects all clients. The present data are kept.",
-        "Until a replica is cloned again, there is no failover, and strict durability blocks commits.",
+        "Until a replica is cloned again, there is no failover.",
+        *([_STRICT] if database.properties(database.primary).get("Strict") else []),
         *(f"{name} is down. If its data differ when it returns, it keeps them and is cloned." for name in down),
     ]
 
