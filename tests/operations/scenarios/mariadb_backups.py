@@ -65,7 +65,7 @@ class MariaDBRestoreIntoCopy(MariaDBRestore):
     restored = "COPY"
 
     def start(self):
-        changes = templates.find("mariadb-ha").resources_for("COPY", {"address": "192.0.2.51/24", "port": "3307"})
+        changes = templates.find("mariadb-ha").resources_for("COPY", {"address": "192.0.2.60/24", "port": "3307"})
         return requests.restore("DB", latest=True, into="COPY", creation=[api.group.create("COPY"), *changes])
 
     def check(self, row):
