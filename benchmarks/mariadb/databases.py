@@ -94,7 +94,7 @@ class Managed(MariaDB, Supervised):
         if self._programs:
             self.command("res", f"{GROUP} Replica", "/priv", f"ProgramFolder={self._programs}")
             self.command("group", f"{GROUP} Replicas", "/offline", "/wait:60")
-            self.command("group", f"{GROUP} Replicas", "/online", "/wait:60")
+            self.lab[1].cluster("group", f"{GROUP} Replicas", "/online", "/wait:0")  # They wait for the primary.
         self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:120")
         as_root(self.lab[1], sql.SCHEMA)
 
