@@ -172,6 +172,8 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "Access": {**_TEXT, "item_start": r"(local|host\w*|include\w*)\s|#"},
         "BackupCommand BackupArchiveCommand": _COMMAND,
         "Discard": _RUNTIME,
+        "RestoreTestSchedule RestoreTestQuery RestoreTestDatabase RestoreTestNode RestoreTestFolder "
+        "State.RestoreTest": {**_RELOAD, "level": 4},
         "Standby": _ONE_SHOT,
     },
     "PostgreSQL Leader": {

@@ -148,6 +148,7 @@ SHARED_DISK_DATABASE = Guide(
     + run("NODE2 member", "true"),
     substitutions=DISK_FILES,
 )
+MARIADB_BACKUPS = Guide(page="how-to/mariadb-backups.md", needs=MARIADB_STEPS.needs, after=MARIADB_STEPS)
 
 GUIDES = (
     LAB,
@@ -280,7 +281,8 @@ GUIDES = (
     BACKUP,
     Guide(page="operations/adding-and-removing-nodes.md", section="Uninstall", after=BACKUP, destructive=True),
     MARIADB_STEPS,
-    Guide(page="how-to/mariadb-backups.md", needs=MARIADB_STEPS.needs, after=MARIADB_STEPS),
+    MARIADB_BACKUPS,
+    Guide(page="operations/restore-tests.md", needs=MARIADB_STEPS.needs, after=MARIADB_BACKUPS),
     Guide(
         **MARIADB,
         section=MARIADB_ADOPTION,

@@ -113,6 +113,7 @@ REFUSED_SINCE_0_2_0 = {
 SPELLED_LIKE_AN_OPTION = {
     "A value without '=' is spelled like an option that was added by 0.3.0. --reason=/yes is still taken as text.": (
         has_value("/disable"),
+        has_value("/enable"),
         has_value("/nodefaults"),
         has_value("/rebalance"),
         has_value("/secret"),
@@ -136,7 +137,10 @@ RARE_LINES = (
     "--rename /rebalance",
     "config --cluster=X",
     "join --port postgresql /user:undo",
+    "deploy /port=update",
     "group show /logs",
+    "node show /clearfailures",
+    "resource X --rename /enable",
     "mirror list",
     "patch --force",
     "rebalance --cluster=X",
@@ -263,6 +267,9 @@ def test_accepted_lines_do_not_become_linux_style_commands(release, accepted, ty
         exemptions["two cluster names"] = lambda case: (
             case.new is None and any(word.startswith("--cluster") for word in case.line[2:])
         )
+        exemptions["a dropped option as a file name"] = lambda case: (
+            case.new is None and case.line[1] == "deploy" and has_slash_option(case.line)
+        )
         if release.version == "0.2.0":
             exemptions["the port was dropped"] = lambda case: case.new is None and case.line[1:3] == ["join", "--port"]
     else:
@@ -277,4 +284,8 @@ def test_linux_style_commands_are_not_taken_over_by_the_grammar(release, accepte
     newly_accepted = [line for words, line in typed.items() if words not in accepted_then and meaning_now(words)]
     taken_over = [line for line in newly_accepted if linux_style_parameters(line) is not None]
 
-    assert_exactly_exempt(taken_over, {"slash option": has_slash_option} if release.version == "0.3.0" else {})
+    exemptions = {"slash option": has_slash_option}
+    if release.version != "0.3.0":
+        exemptions = {"no node has such a name": lambda line: line[-3:-2] == ["node"] and has_slash_option(line[-1:])}
+
+    assert_exactly_exempt(taken_over, exemptions)

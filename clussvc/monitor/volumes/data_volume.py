@@ -20,6 +20,7 @@ import msgspec
 from clussvc.linux.files import replace_file
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.storage.mounts import mount_over
+from clussvc.model.messages import encodable
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.monitor.resource_slot import ResourceSlot
@@ -104,7 +105,7 @@ class DataVolume:
         present = self._present()
         try:
             if present != self._recorded():
-                replace_file(self._record, msgspec.json.encode(present), mode=0o600, durable=True)
+                replace_file(self._record, msgspec.json.encode(present, enc_hook=encodable), mode=0o600, durable=True)
             rebuild_mark(self._directory).unlink(missing_ok=True)
         except OSError as error:
             self._handle.log_warning(f"the volume of its data was not recorded: {error}")
