@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from clussvc.replication.restore_tests.values import Result, time_text
-
 
 def describe(group: Mapping[str, Any]) -> str:
     """Describe the last success, and the tests that have failed or were skipped since. Empty without tests."""
     status = group.get("restore_test")
     if not status:
         return ""
+    # Imported late, because it would slow down the start of every status command.
+    from clussvc.replication.restore_tests.values import Result, time_text
+
     parts = [f"{name} at {time_text(status[name]['started_s'])}" for name in ("skipped", "failed") if status[name]]
     if status["passed"]:
         passed = Result.of(status["passed"])
