@@ -6,16 +6,11 @@ except that a reload on request applies the configuration files.
 
 from __future__ import annotations
 
-import os
-import shlex
-import shutil
 import signal
 from collections.abc import Iterable, Sequence
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
 
-from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
-from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.programs import ENVIRONMENT, LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
@@ -23,18 +18,14 @@ from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.foreign_processes import running_command
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.application import settings
+from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.checks import ProgramChecks, check_commands, checked_ports
 from clussvc.resources.types.application.file_writer import write_files
-from clussvc.resources.types.application.interpreters import script_of
-from clussvc.resources.types.application.settings import Values, in_directory, text_of
+from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
-from clussvc.resources.types.needs import forbidden, missing
 
 FAILOVER_GRACE_MS: Final = 10_000
 """Grace period of a stop that follows a failure. A planned stop has StopTimeout, or else the pending timeout."""
-DEFAULT_ENVIRONMENT: Final = {"PYTHONUNBUFFERED": "1"}
-"""Python buffers output that does not go to a terminal, so ``print`` would not reach the resource's log."""
 
 
 class GenericApplication(ResourceType):
@@ -98,23 +89,7 @@ class GenericApplication(ResourceType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that this node has the programs, scripts, directory and accounts, and can enforce the limits."""
-        commands = [_split(text_of(values, "CommandLine")), *check_commands(values)]
-        programs = [argv[0] for argv in commands]
-        accounts = [settings.account_of(values), *((file.owner, file.group) for _, file in files_in(values))]
-        users, groups = (
-            {name for name in names if name and not name.isdecimal()} for names in zip(*accounts, strict=True)
-        )
-        written = {in_directory(values, file.path) for _, file in files_in(values)}
-        located = [path for path in dict.fromkeys(_locate(values, name) for name in programs) if path not in written]
-        directory = in_directory(values, "")
-        directories = [] if any(path.startswith(f"{directory}/") for path in written) else [directory]
-        search_path = settings.environment_of(values).get("PATH")
-        scripts = {script_of(argv, directory, search_path) for argv in commands} - {"", *written}
-        lacking = missing(programs=located, files=sorted(scripts), directories=directories, users=users, groups=groups)
-        return [
-            *(lacking or forbidden(*settings.account_of(values), [*directories, *located])),
-            *settings.unenforceable_limits(values),
-        ]
+        return program.node_problems(values, [program.command_of(values), *check_commands(values)])
 
     @classmethod
     def check(cls, values: Values) -> tuple[str, ...]:
@@ -138,16 +113,9 @@ class GenericApplication(ResourceType):
     def online(self) -> None:
         """Write the files, start the program, and wait until its checks pass."""
         values = values_of(self.resource)
-        program, *arguments = self._argv()
-        _require_release(values, [program, *arguments])
-        write_files(self.resource, values)
-        settings.limit_resources(self.resource)
-        settings.warn_if_exposed(self.resource, [program, *arguments])
-        self._process = self.resource.start_process(
-            [_locate(values, program), *arguments],
-            privileged_ports=values.get(settings.PRIVILEGED_PORTS) == 1,
-            **self._run_options(),
-        )
+        argv = self._argv()
+        program.prepare(self.resource, values, argv)
+        self._process = program.start(self.resource, values, argv)
         self.stop_during_start = "offline"
         self._checks.start(values)
 
@@ -200,7 +168,7 @@ class GenericApplication(ResourceType):
         return self.looks_alive()
 
     def _argv(self) -> list[str]:
-        return _split(text_property(self.resource, "CommandLine"))
+        return program.command_of(values_of(self.resource))
 
     def _stop_left_ms(self) -> int:
         timeout_s = self.resource.properties.get("StopTimeout")
@@ -211,61 +179,5 @@ class GenericApplication(ResourceType):
             return self.resource.stop_left_ms(FAILOVER_GRACE_MS, timeout_ms=limit_ms)
         return self.resource.stop_left_ms(FAILOVER_GRACE_MS)
 
-    def _run_options(self) -> dict[str, Any]:
-        """Return how the program and the commands of its checks are run."""
-        values = values_of(self.resource)
-        user, group = settings.account_of(values)
-        return {
-            "folder": text_of(values, "CurrentDirectory") or "/",
-            "environment": DEFAULT_ENVIRONMENT | settings.environment_of(values),
-            "user": user,
-            "group": group,
-            "limits": {"nofile": values["OpenFilesLimit"]} if "OpenFilesLimit" in values else {},
-            "host_name": str(self.resource.provider("Network Name").Name) if values.get("UseNetworkName") == 1 else "",
-        }
-
     def _run_check(self, argv: Sequence[str], limit_ms: int) -> Finished:
-        program = _locate(values_of(self.resource), argv[0])
-        return self.resource.run([program, *argv[1:]], limit_ms=limit_ms, **self._run_options())
-
-
-def _require_release(values: Values, argv: Sequence[str]) -> None:
-    """Raise ClusterError if CurrentDirectory is missing, and with it the program or its script.
-
-    Writing the configuration files would create a directory where the link to a release belongs.
-    """
-    directory = in_directory(values, "")
-    written = {in_directory(values, file.path) for _, file in files_in(values)}
-    if not written or os.path.lexists(directory):  # unguarded: nothing is opened
-        return
-    search_path = settings.environment_of(values).get("PATH")
-    needed = {script_of(argv, directory, search_path)}
-    if not shutil.which(_locate(values, argv[0]), path=search_path):
-        needed.add(in_directory(values, argv[0]))
-    if any(path.startswith(f"{directory}/") for path in needed - written):
-        problem = f"there is no directory {directory!r} on this node"
-        raise ClusterError("folder-not-found", f"{problem}. Install the program there, or correct CurrentDirectory")
-
-
-def _locate(values: Values, program: str) -> str:
-    """Resolve a relative program against CurrentDirectory. A bare name is first searched in the program's PATH."""
-    if program.startswith("/"):
-        return program
-    local, search_path = in_directory(values, program), settings.environment_of(values).get("PATH")
-    if "/" in program:
-        return local
-    if installed := shutil.which(program, path=search_path):
-        return installed if search_path else program
-    return local if os.path.isfile(local) else program  # unguarded: the user executes it
-
-
-def _split(line: str) -> list[str]:
-    try:
-        argv = shlex.split(line)
-    except ValueError as error:
-        raise ClusterError("bad-property", f"CommandLine {line!r} cannot be split into words: {error}") from error
-    if not argv:
-        raise ClusterError(
-            "bad-property", 'CommandLine is not set: set it with cluster resource set NAME CommandLine="program …"'
-        )
-    return argv
+        return program.run(self.resource, values_of(self.resource), argv, limit_ms=limit_ms)
