@@ -13,7 +13,7 @@ from tests.docs.word_count import hand_written, hand_written_words
 CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
 
-WORDS_MAX = 90_000
+WORDS_MAX = 95_000
 """Of the hand-written manual. Before you raise it, look for something that is said twice."""
 
 SEARCH_TERMS = (
