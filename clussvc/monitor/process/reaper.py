@@ -17,9 +17,10 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Final
 
 from clussvc.linux.process.tree import children_of_thread
+from clussvc.monitor.process.audit_hooks import hook_for
 
 _WNOTHREAD: Final = 0x20000000
 """Wait only for children of the calling thread."""
@@ -38,10 +39,10 @@ class OrphanReaper:
         self._is_ours = is_ours
         self._foreign_thread_forked = False
         """A thread that may exit before its children has forked."""
-        sys.addaudithook(self._audit_hook)
+        sys.addaudithook(hook_for(_FORK_EVENTS, self._before_fork))
 
-    def _audit_hook(self, event: str, _: tuple[Any, ...]) -> None:
-        if event in _FORK_EVENTS and not self._foreign_thread_forked and not self._is_ours():
+    def _before_fork(self) -> None:
+        if not self._foreign_thread_forked and not self._is_ours():
             self._foreign_thread_forked = True
 
     def reap(self) -> None:
