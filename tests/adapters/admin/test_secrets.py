@@ -216,7 +216,7 @@ def test_below_level_2_only_recognised_secrets_are_accepted(run, place):
 
 def test_the_quorum_path_is_shown_without_its_secrets(run, place):
     path = "store://ann:hunter-1@host/q?Token=hunter-2&Code=hunter%2D3&Zone=a"
-    assert "hunter" not in run("/quorum", "/secretfile:path=-", given=path.replace("Code=hunter%2D3&", ""))
+    assert "hunter" not in run("/quorum", "/secretfile:path=-", "/wait:0", given=path.replace("Code=hunter%2D3&", ""))
     config, declared = place.access.config(), marker("Store", "package")
     declared = replace(declared, private=(replace(declared.private[1], name="Code"),))
     types = {"store": replace(next(iter(config.types.values())), declaration=declared)}
