@@ -27,7 +27,7 @@ from clussvc.model.states import ResourceState
 from clussvc.operations.typed_state import to_json
 from clussvc.patching.report import next_window, patch_report, window_obstacle, window_row
 from clussvc.patching.results import PatchHost, PatchJob
-from clussvc.patching.rules import abandoned, batches, failures, moves
+from clussvc.patching.rules import abandoned, batches, continuation, failures, moves
 from clussvc.patching.rules.checks import Obstacle, recovery_problem, service_obstacles
 from clussvc.patching.values.jobs import Action, HostFacts, HostQuestion, JobQuestion, JobStatus, without_nulls
 from clussvc.patching.values.runs import PATCH_TOPIC, due_window, failed_before, patch_runs
@@ -43,6 +43,7 @@ if TYPE_CHECKING:
         PatchNodeState,
         PatchObstacle,
         PatchOutlook,
+        PatchReadiness,
         PatchReport,
         PatchStatus,
         PlannedNode,
@@ -106,10 +107,12 @@ class PatchHandler(Handler):
             rows.append(self._planned(node, hosts[node.name], reboots=chosen.reboot != "never", simulates=simulates))
         groups = _add_moves(config, order, rows, until_s) if details else {}
         wanted = (group for node in config.nodes.values() for group in moves.wanted_groups(config, node))
+        turns = (continuation.open_turn(config, node) for node in order)
         return {
             "limits": _limits(chosen),
             "not_online": [group.name for group in wanted if not _is_online(config, group)],
             "failed_before": failed_before(config),
+            "open_turns": [encoded(turn) for turn in turns if turn is not None],
             "nodes": rows,
             "groups": groups,
         }
@@ -183,6 +186,13 @@ class PatchHandler(Handler):
             "problem": recovery_problem(config, node, awaited) or fault,
             "batches": batches.batch_count(config, node),
         }
+
+    @answers(api.patch.readiness)
+    def readiness(self, name: str) -> PatchReadiness:
+        node = self.node(name).name
+        answer = self.access.inquire({"topic": "ready", "groups": []}, [node])[node]
+        unready = {resource: "; ".join(problems) for resource, problems in answer.get("problems", {}).items()}
+        return {"silent": answer.get("silent", ""), "unready": unready}
 
     @answers(api.patch.failures)
     def failures(self, since_ms: int = 0) -> list[PatchFailure]:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
         PatchNodeState,
         PatchObstacle,
         PatchOutlook,
+        PatchReadiness,
         PatchReport,
         PatchStatus,
     )
@@ -60,6 +61,11 @@ def obstacles(name: str, reboots: bool = True) -> list[PatchObstacle]:
 @OBJECT.query()
 def node_state(name: str, groups: list[str] | None = None) -> PatchNodeState:
     """Return what runs on the node, and whether it and these groups have recovered."""
+
+
+@OBJECT.query()
+def readiness(name: str) -> PatchReadiness:
+    """Run the node's readiness checks for all resources that it may own."""
 
 
 @OBJECT.query()

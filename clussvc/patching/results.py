@@ -7,9 +7,11 @@ from typing import Literal, NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.patching.rules.checks import Obstacle
 from clussvc.patching.rules.failures import GroupFailure
+from clussvc.patching.values.stored_report import OpenTurn
 
 PatchObstacle = Encoded[Obstacle]
 PatchFailure = Encoded[GroupFailure]
+PatchOpenTurn = Encoded[OpenTurn]
 
 
 class PatchMove(TypedDict):
@@ -120,12 +122,13 @@ class PatchLimits(TypedDict):
 class PatchOutlook(TypedDict):
     """The nodes in their order, and the node on which each group that moves would end up.
 
-    ``failed_before`` has each group that stopped the previous run, with its node.
+    ``failed_before`` has each group that stopped the previous run, with its node. ``open_turns`` would be continued.
     """
 
     limits: PatchLimits
     not_online: list[str]
     failed_before: list[list[str]]
+    open_turns: NotRequired[list[PatchOpenTurn]]
     nodes: list[PlannedNode]
     groups: dict[str, str]
 
@@ -154,6 +157,13 @@ class PatchNodeState(TypedDict):
     batches: NotRequired[int]
 
 
+class PatchReadiness(TypedDict):
+    """The resources that a node could not run, each with the reason. ``silent`` is why the node did not answer."""
+
+    silent: str
+    unready: dict[str, str]
+
+
 class PatchJob(TypedDict, total=False):
     """The state of a job. ``began`` is true once it may have changed the machine. ``rebooted`` and ``restarted`` tell
     whether the machine and the service have started anew since the job did.
@@ -175,4 +185,5 @@ class PatchJob(TypedDict, total=False):
     packages: list[str]
     package_count: int
     started_units: list[str]
+    reused: bool
     reboot_reason: str

@@ -20,6 +20,8 @@ class FakeMachines:
         self.access, self._inquire = access, access.inquire
         self.facts = {"unmanaged": "", "manager": "apt", "starts_at_boot": True, "pending": ["nginx"]}
         self.replies = {}
+        self.unready = {}
+        """The problems that the readiness checks find, by node and resource."""
         self.jobs = {}
         """The groups that ran on the node when each job started, by operation, node and action."""
         self.on_start = lambda node, action: None
@@ -30,6 +32,8 @@ class FakeMachines:
         return [node if action else (node, own) for _, node, own in self.jobs if action in (None, own)]
 
     def inquire(self, question, nodes=()):
+        if question.get("topic") == "ready" and self.unready:
+            return {node: {"problems": self.unready.get(node, {})} for node in nodes}
         if question.get("topic") != PATCH_TOPIC:
             return self._inquire(question, nodes)
         return {node: self._answer(node, question) for node in nodes}

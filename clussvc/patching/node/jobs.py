@@ -27,6 +27,7 @@ from clussvc.model.user_input.text import sanitize
 from clussvc.operations.arguments import unpack
 from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
+from clussvc.patching.node.earlier_jobs import EarlierJobs, record_command
 from clussvc.patching.values.jobs import (
     Action,
     HostFacts,
@@ -40,7 +41,8 @@ from clussvc.patching.values.jobs import (
     without_nulls,
 )
 from clussvc.patching.values.runs import patch_runs
-from clussvc.patching.values.settings import patch_settings
+from clussvc.patching.values.settings import PatchSettings, patch_settings
+from clussvc.patching.values.stored_report import read_report
 from clussvc.ports import ClusterAccess
 from clussvc.service.queries.node_query import machine_up_ms
 from clussvc.setup.survey import releases
@@ -153,7 +155,12 @@ def _start(access: ClusterAccess, run: Operation, path: Path) -> str:
     directory.mkdir(mode=0o700, exist_ok=True)
     _remove_old_runs(directory)
     path.parent.mkdir(exist_ok=True)
-    request = _request(access, run, path)
+    settings = patch_settings(access.config(), unpack(run.packed_arguments).get("settings", {}))
+    request = _request(access, run, path, settings)
+    record_command(path, request.command)
+    since_ms = _turn_began_ms(access, run)
+    if since_ms is not None and EarlierJobs(path.parent, since_ms, _commands(settings)).reuse(request.action):
+        return ""
     replace_file(path.with_suffix(".request"), json.dumps(to_json(request)).encode(), mode=0o600)
     problem = _launch(path, request.unit)
     until_s = time.monotonic() + START_WAIT_S
@@ -162,11 +169,22 @@ def _start(access: ClusterAccess, run: Operation, path: Path) -> str:
     return problem
 
 
-def _request(access: ClusterAccess, run: Operation, path: Path) -> JobRequest:
+def _turn_began_ms(access: ClusterAccess, run: Operation) -> int | None:
+    """Return the start of the earlier run whose work on this node the run continues."""
+    turn = read_report(run.progress.result).open_turn
+    if turn is None or turn.node != access.config().node_name(access.node_id()) or turn.since_ms == run.started_ms:
+        return None
+    return turn.since_ms
+
+
+def _commands(settings: PatchSettings) -> dict[Action, str]:
+    return {Action.BEFORE: settings.before, Action.UPDATE: settings.command, Action.AFTER: settings.after}
+
+
+def _request(access: ClusterAccess, run: Operation, path: Path, settings: PatchSettings) -> JobRequest:
     config = access.config()
     action = Action(path.stem)
     service_unit = host.service_unit()
-    settings = patch_settings(config, unpack(run.packed_arguments).get("settings", {}))
     reboot = path.with_name("reboot.json")
     environment = {
         "CLUSSVC_CLUSTER": config.name,
@@ -176,10 +194,9 @@ def _request(access: ClusterAccess, run: Operation, path: Path) -> JobRequest:
         "CLUSSVC_PATCH_REBOOTED": str(int(reboot.exists() and _state_of(reboot).boot != boot_id())),
         "CLUSSVC_PATCH_PACKAGES": str(path.with_name("update.packages")),
     }
-    commands = {Action.BEFORE: settings.before, Action.UPDATE: settings.command, Action.AFTER: settings.after}
     return JobRequest(
         action=action,
-        command=commands.get(action, ""),
+        command=_commands(settings).get(action, ""),
         environment=environment,
         lock_timeout_s=settings.lock_timeout_s,
         booted_s=_booted_s(),

@@ -34,14 +34,18 @@ def run_job(patch: PatchRun, action: Action, announcement: str) -> JobStatus:
     row = report.row_of(patch)
     if job.packages is not None:
         row = replace(row, packages=job.packages, package_count=job.package_count)
-    if action is Action.REBOOT:
+    includes_reboot = action is Action.UPDATE and job.reused and job.rebooted
+    if action is Action.REBOOT or includes_reboot:
         row = replace(row, rebooted=has_succeeded, reboot_started=has_succeeded)
     report.save_row(patch, row)
 
     if has_succeeded:
         if action is Action.UPDATE:
             _record_update(patch, job)
-        done = tuple(dict.fromkeys([*patch.turn.done, action]))
+        if job.reused:
+            report.add_note(patch, f"The {action.title} was not repeated, because an earlier run has done it.")
+        finished = [action, Action.REBOOT] if includes_reboot else [action]
+        done = tuple(dict.fromkeys([*patch.turn.done, *finished]))
         patch.save_turn(replace(patch.turn, job=None, done=done))
         return job
     is_harmless = action in (Action.CHECK, Action.BEFORE) or not job.began

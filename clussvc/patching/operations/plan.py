@@ -19,6 +19,7 @@ from clussvc.patching.operations.state import Limits, PatchState, RebootPolicy, 
 from clussvc.patching.values.jobs import HostFacts
 from clussvc.patching.values.sentences import joined, listed
 from clussvc.patching.values.settings import PATCH_LEVEL
+from clussvc.patching.values.stored_report import OpenTurn
 
 if TYPE_CHECKING:
     from clussvc.patching.results import PlannedNode
@@ -64,6 +65,7 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         accepted=tuple(sorted(obstacles)) if force else (),
         excused=tuple(outlook["not_online"]),
         retry=tuple((group, node) for group, node in outlook["failed_before"]),
+        continued={turn["node"]: from_json(OpenTurn, turn) for turn in outlook.get("open_turns", ())},
     )
     subject = ", ".join(order) if len(order) <= 5 else f"{len(order)} nodes"
     turns = [(step, node) for node in order for step in steps.OF_EACH_NODE]

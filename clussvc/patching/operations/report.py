@@ -8,7 +8,15 @@ from dataclasses import replace
 from clussvc.operations.run import RESULT_BYTES_MAX
 from clussvc.patching.operations import moved_groups
 from clussvc.patching.operations.patch_run import PatchRun
-from clussvc.patching.values.stored_report import Move, NodeRow, Outcome, StoredReport, fit_report, read_report
+from clussvc.patching.values.stored_report import (
+    Move,
+    NodeRow,
+    OpenTurn,
+    Outcome,
+    StoredReport,
+    fit_report,
+    read_report,
+)
 
 
 def load(patch: PatchRun) -> StoredReport:
@@ -36,6 +44,19 @@ def save_row(patch: PatchRun, changed: NodeRow) -> None:
     rows = tuple(changed if row.node == changed.node else row for row in report.nodes)
     if rows != report.nodes:
         save(patch, replace(report, nodes=rows))
+
+
+def open_turn(patch: PatchRun) -> OpenTurn | None:
+    """Return what is recorded to continue the current turn."""
+    turn = load(patch).open_turn
+    return turn if turn is not None and turn.node == patch.node else None
+
+
+def save_open_turn(patch: PatchRun, turn: OpenTurn | None) -> None:
+    """Record how to continue the current turn. Unlike the state, the report outlasts the run."""
+    report = load(patch)
+    if turn != report.open_turn:
+        save(patch, replace(report, open_turn=turn))
 
 
 def add_note(patch: PatchRun, note: str, node: str = "") -> None:

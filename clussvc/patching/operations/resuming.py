@@ -9,7 +9,7 @@ from typing import Final
 from clussvc import api
 from clussvc.operations import waits
 from clussvc.operations.cluster import POLL_INTERVAL_S, Failed
-from clussvc.patching.operations import jobs, report, trials
+from clussvc.patching.operations import jobs, readiness, report, trials
 from clussvc.patching.operations.patch_run import PatchRun, among, without
 from clussvc.patching.operations.state import Phase
 from clussvc.patching.values.jobs import Action
@@ -28,6 +28,8 @@ def return_to_service(patch: PatchRun) -> None:
     _bring_back(patch)
     if patch.limits.has_after and patch.turn.is_changed:
         jobs.run_job(patch, Action.AFTER, "Running the post-update hook")
+    if patch.turn.is_changed or patch.node in patch.state.continued:
+        readiness.require_as_before(patch)
     present = patch.node_state()
     if present.paused_by_patch:
         away = {group: present.owners[group] for group in present.may_fail_back}
@@ -35,6 +37,7 @@ def return_to_service(patch: PatchRun) -> None:
     elif present.paused:
         report.add_note(patch, "It stays paused, because somebody else has paused it.")
     patch.save_turn(replace(patch.turn, doubtful=False, phase=Phase.RESUMED))
+    report.save_open_turn(patch, None)
 
 
 def await_failback(patch: PatchRun) -> None:

@@ -8,6 +8,7 @@ from enum import Enum, auto, unique
 
 from clussvc.patching.operations.moved_groups import MovedGroups
 from clussvc.patching.values.jobs import Action
+from clussvc.patching.values.stored_report import OpenTurn
 
 
 @unique
@@ -133,6 +134,8 @@ class PatchState:
     """The groups that were not online at the start."""
     retry: tuple[tuple[str, str], ...] = ()
     """The groups that stopped the previous run, each with its node."""
+    continued: Mapping[str, OpenTurn] = field(default_factory=dict)
+    """The turns that earlier runs have left open, by node."""
     turn: Turn = field(default_factory=Turn)
     trial: Trial | None = None
     patched: Mapping[str, int] = field(default_factory=dict)

@@ -9,7 +9,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
 from clussvc.operations.run import Run
-from clussvc.patching.operations import draining, jobs, report, resuming, trials
+from clussvc.patching.operations import draining, jobs, readiness, report, resuming, trials
 from clussvc.patching.operations.patch_run import NodeState, PatchRun, among
 from clussvc.patching.operations.state import Phase, RebootPolicy, Trial, Turn
 from clussvc.patching.values.jobs import Action
@@ -24,7 +24,9 @@ def check_node(run: Run, node: str) -> None:
     if patch.node != node:
         trials.require_sound(patch)
         present = _require_open_window(patch, node)
-        patch.save_turn(Turn(node=node, began_ms=present.at_ms, doubtful=present.left_over))
+        _continue_turn(patch, node)
+        doubtful = present.left_over or node in patch.state.continued
+        patch.save_turn(Turn(node=node, began_ms=present.at_ms, doubtful=doubtful))
     if patch.turn.phase is Phase.SKIPPED:
         return
     report.save_row(patch, replace(report.row_of(patch), outcome=Outcome.RUNNING))
@@ -47,6 +49,7 @@ def drain_node(run: Run, node: str) -> None:
         return
     if patch.turn.phase is Phase.CHECKING:
         draining.require_spare(patch, reboots=patch.limits.reboot is not RebootPolicy.NEVER)
+        readiness.record_baseline(patch)
         present = _require_open_window(patch, node)
         trials.require_sound(patch)
         patch.progress("Draining...")
@@ -57,6 +60,7 @@ def drain_node(run: Run, node: str) -> None:
         turn = replace(patch.turn, phase=Phase.DRAINING, returns=returns, sources=present.failover_groups)
         patch.save(replace(patch.state, turn=turn, trial=trial))
     draining.empty(patch)
+    readiness.record_baseline(patch)
 
 
 def update_node(run: Run, _node: str) -> None:
@@ -125,6 +129,12 @@ def miss_window(_run: Run, problem: str) -> None:
 
 
 OF_EACH_NODE: Final = (check_node, drain_node, update_node, reboot_node, resume_node)
+
+
+def _continue_turn(patch: PatchRun, node: str) -> None:
+    turn = patch.state.continued.get(node)
+    if turn is not None:
+        report.save_open_turn(patch, replace(turn, since_ms=turn.since_ms or patch.run.current().started_ms))
 
 
 def _require_open_window(patch: PatchRun, node: str) -> NodeState:

@@ -119,6 +119,8 @@ class JobState:
     packages: tuple[str, ...] | None = None
     package_count: int = 0
     started_units: tuple[str, ...] = ()
+    reused: bool = False
+    """An earlier run has done the job."""
     reboot_reason: str = ""
 
 

@@ -69,6 +69,17 @@ class NodeRow:
 
 
 @dataclass(frozen=True, kw_only=True)
+class OpenTurn:
+    """What a later run needs to continue the turn of a node. Field names are JSON keys."""
+
+    node: str
+    since_ms: int | None = None
+    """The start of the first run whose jobs count as done."""
+    unready: str = ""
+    """The digests of the resources for which the node was not ready before, separated by spaces."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class StoredReport:
     """The result of a run."""
 
@@ -77,6 +88,7 @@ class StoredReport:
     """The final node of the groups that have moved."""
     failed: tuple[tuple[str, str], ...] = ()
     """The first groups that have stopped the run, each with its node. The next run tries them first."""
+    open_turn: OpenTurn | None = None
     output: str = ""
     remedy: str = ""
     shortened: bool = False
@@ -98,6 +110,7 @@ def read_report(result: str) -> StoredReport:
         nodes=tuple(map(_read_row, rows, notes)),
         groups=stored.get("groups", {}),
         failed=tuple((group, node) for group, node in stored.get("failed", ())),
+        open_turn=_read_turn(stored.get("open_turn")),
         output=stored.get("output", ""),
         remedy=stored.get("remedy", ""),
         shortened=stored.get("shortened", False),
@@ -131,6 +144,7 @@ def fit_report(report: StoredReport, bytes_max: int) -> dict[str, Any]:
         "packed_notes": "",
         "groups": groups,
         "failed": [list(failure) for failure in report.failed],
+        "open_turn": dict(vars(report.open_turn)) if report.open_turn else None,
         "output": _end_of(report.output),
         "remedy": report.remedy,
         "shortened": report.shortened or were_lists_cut or len(groups) < len(report.groups),
@@ -147,6 +161,10 @@ def fit_report(report: StoredReport, bytes_max: int) -> dict[str, Any]:
 def _checksum(rows: list[dict[str, Any]]) -> int:
     progress = [(row["outcome"], row["rebooted"], row["package_count"], len(row["moves"])) for row in rows]
     return zlib.crc32(json.dumps(progress).encode())
+
+
+def _read_turn(stored: Mapping[str, Any] | None) -> OpenTurn | None:
+    return OpenTurn(node=stored["node"], since_ms=stored["since_ms"], unready=stored["unready"]) if stored else None
 
 
 def _read_row(stored: Mapping[str, Any], packed_notes: list[str]) -> NodeRow:

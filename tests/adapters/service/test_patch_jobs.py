@@ -1,14 +1,16 @@
 """The jobs of a patch run, as real processes. This process is no systemd service, like the node of a lab."""
 
+import json
 import time
 
 import pytest
 
 from clussvc import api
 from clussvc.operations.cluster import Failed
-from clussvc.patching.node import job_main, packages
+from clussvc.operations.typed_state import from_json
+from clussvc.patching.node import earlier_jobs, job_main, jobs, packages
 from clussvc.patching.node.jobs import answer_patch
-from clussvc.patching.values.jobs import Action, JobRequest
+from clussvc.patching.values.jobs import Action, HostFacts, JobRequest
 from clussvc.patching.values.runs import PATCH_TOPIC
 from cluster_cli.lab.lab import eventually
 from tests.operations.harness import World
@@ -88,3 +90,67 @@ def test_debian_needs_a_reboot_after_these_files_have_changed(tmp_path, path, re
 
     assert packages.reboot_reason(packages.Apt(tmp_path), time.time() - 60, tmp_path) == reason
     assert packages.reboot_reason(packages.Apt(tmp_path), time.time() + 60, tmp_path) == ""
+
+
+class Continued:
+    """Runs on NODE1 whose commands log their steps. The post-update hook fails until the file ``fixed`` exists."""
+
+    def __init__(self, world, directory, monkeypatch):
+        self.world = world
+        self.directory = directory
+        self.boots = 0
+        for module in (earlier_jobs, jobs, job_main):
+            monkeypatch.setattr(module, "boot_id", lambda: f"boot {self.boots}")
+        monkeypatch.setattr(jobs, "_facts", lambda *_: HostFacts(starts_at_boot=True))
+        monkeypatch.setattr(jobs, "_launch", self._launch)
+        monkeypatch.setattr(job_main.Job, "_reboot", self.reboot)
+
+    def _launch(self, path, unit):
+        job_main.Job(path, from_json(JobRequest, json.loads(path.with_suffix(".request").read_text()))).run()
+        return ""
+
+    def reboot(self):
+        self.boots += 1
+
+    def patch(self, command="true"):
+        """Return the steps that have run, each with whether the node had rebooted."""
+        steps = self.directory / "steps"
+        steps.write_text("")
+        log = f"echo $CLUSSVC_PATCH_STEP$CLUSSVC_PATCH_REBOOTED >>{steps}"
+        settings = {"PatchBefore": log, "PatchCommand": f"{log}; {command}", "PatchReboot": "always"}
+        settings["PatchAfter"] = f"{log}; test -e {self.directory}/fixed"
+        self.world.finish(self.world.send(api.patch.run_with(settings, ["NODE1"]))["number"])
+        return steps.read_text().split()
+
+
+@pytest.fixture
+def continued(world, tmp_path, monkeypatch):
+    return Continued(world, tmp_path, monkeypatch)
+
+
+ALL_STEPS = ["before0", "update0", "after1"]
+
+
+def test_a_continued_run_repeats_neither_the_update_nor_the_reboot(continued, world, tmp_path):
+    assert continued.patch() == ALL_STEPS
+    assert continued.patch() == ["after1"]
+    (tmp_path / "fixed").touch()
+    assert continued.patch() == ["after1"]
+
+    (row,) = world.send(api.patch.report())["nodes"]
+    assert (row["outcome"], row["rebooted"], continued.boots) == ("patched", True, 1)
+    assert "The update was not repeated" in " ".join(row["notes"])
+    assert continued.patch() == ALL_STEPS
+
+
+def test_a_failed_update_is_repeated_without_its_hook(continued):
+    assert continued.patch("false") == ["before0", "update0"]
+    assert continued.patch("false") == ["update0"]
+
+
+def test_another_command_or_a_resume_starts_over(continued, world):
+    continued.patch()
+    assert continued.patch(": other") == ALL_STEPS
+    world.send(api.node.resume("NODE1"))
+    assert continued.patch(": other") == ALL_STEPS
+    assert continued.boots == 3
