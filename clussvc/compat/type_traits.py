@@ -190,7 +190,16 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "MaxReceiveLagMB MaxReplayLagMB": _MIB,
     },
     "Print Spooler": {"DefaultSpoolDirectory": _PATH, "JobCompletionTimeout": _S, "Settings": _TEXT},
-    "Scheduled Task": {"CommandLine": _COMMAND, "TimeLimit": _S, "LastRun": {"state": "volatile"}},
+    "Scheduled Task": {
+        "": _RELOAD,
+        "CommandLine": _COMMAND,
+        "TimeLimit StopTimeout": _S,
+        "MemoryLimit": _MIB,
+        "MemoryLimit CpuLimit": _RESTART,
+        "LastRun State.TaskRuns State.RunRequest": {"state": "volatile"},
+        "Group Environment SecretEnvironment ConfigFiles SecretConfigFiles MemoryLimit CpuLimit OpenFilesLimit "
+        "StopSignal StopTimeout PrivilegedPorts UseNetworkName State.TaskRuns State.RunRequest": {"level": 4},
+    },
     "Virtual Machine": {
         "Disks": _PATH,
         "MemoryMB": _MIB,

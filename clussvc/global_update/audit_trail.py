@@ -21,6 +21,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import PROPERTIES, display_value
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.model.resources.task_runs import RUNS, TASK_LEVEL
 from clussvc.model.security.secrets import MASK, masked_value
 from clussvc.model.user_input.config_files import FILES, changed_lines
 
@@ -130,6 +131,8 @@ def _of_object(
     old_values = {} if former is None else read_values(former_config, former)
     new_values = {} if present is None else read_values(present_config, present)
     changed = [name for name in old_values | new_values if old_values.get(name) != new_values.get(name)]
+    if present_config.level >= TASK_LEVEL and PRIVATE + RUNS in changed:
+        changed.remove(PRIVATE + RUNS)  # It is a history itself.
     private = [name.removeprefix(PRIVATE) for name in changed if name.startswith(PRIVATE)]
     secrets = {PRIVATE + name for config, obj in (old, new) if obj for name in wholly_secret(config, obj, private)}
     for name in changed:

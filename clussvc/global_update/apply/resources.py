@@ -56,6 +56,7 @@ from clussvc.model.reports import (
     type_not_found,
 )
 from clussvc.model.resources.resource_type import check_kinds
+from clussvc.model.resources.task_runs import RUNS, TASK_LEVEL
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
@@ -205,6 +206,8 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
         # Scripts set their values again at every start, which is not worth an event.
         return Accepted(config=config)
     everywhere = _with_instances(config, resource, changed, by_hand=not update.because)
+    if config.level >= TASK_LEVEL and update.because and update.private.keys() == {RUNS}:
+        return Accepted(config=with_resources(config, everywhere))  # The events of LastRun already show each run.
     reconfigured = replace(changed, persistent_state=resource.persistent_state) != resource and not update.because
     if reconfigured and config.level >= 1:
         # Earlier failures happened with other property values.

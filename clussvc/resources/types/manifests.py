@@ -69,6 +69,13 @@ BUILT_IN: Final = (
         object="FileServer",
     ),
     Manifest(
+        word="task",
+        package=f"{__package__}.task",
+        help="Show the runs of scheduled tasks, or run one now.",
+        types=("Scheduled Task",),
+        object="Task",
+    ),
+    Manifest(
         word="replica",
         package="clussvc.replication",
         help="Check, configure and rebuild the replicas of any replicated service.",

@@ -103,6 +103,7 @@ def test_operators_move_and_pause_but_do_not_configure() -> None:
         ("Resource", "restart"),
         ("Resource", "reload"),
         ("Resource", "logs"),
+        ("Task", "run"),
         ("Fence", "test"),
         ("Nlb", "control"),
     }

@@ -1,47 +1,68 @@
 """Scheduled Task resource type: a cluster-wide cron job that runs on the node which owns its group.
 
-The start of a run is recorded in the replicated log (``LastRun``) before the program starts, so no later owner repeats
-it, whatever its clock shows. Times that passed while the resource was offline everywhere result in one run or none.
-Runs never overlap: a time that passes during a run is skipped.
+Changed properties apply from the next run on, and a planned stop waits for a run in progress.
 """
 
 from __future__ import annotations
 
 import shlex
-import threading
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import UTC, datetime
+from dataclasses import replace
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
-from clussvc.resource_manager.value_rules import check_absolute
+from clussvc.model.resources.task_runs import (
+    LAST_RUN,
+    NOT_PARALLEL,
+    RUN_REQUEST,
+    RUNS,
+    TASK_LEVEL,
+    TASK_TYPE,
+    TaskRecord,
+    parse_last_run,
+)
+from clussvc.model.suggestions import advice, command
+from clussvc.model.user_input.config_files import FILES, SECRET_FILES
+from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
+from clussvc.resource_manager.hooks.results import ResourceProblem, Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.application.interpreters import script_of
-from clussvc.resources.types.application.settings import warn_if_exposed
-from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
+from clussvc.resources.types.application import program, settings
+from clussvc.resources.types.application.generic_application import GenericApplication
+from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.task.runner import STOP_GRACE_MS, Runner
 
-LAST_RUN: Final = "LastRun"
-BEGUN: Final = "begun"
 CHOICES: Final = ("run", "skip")
-POLL_INTERVAL_S: Final = 5.0
-"""The wait is split into steps, because the system clock may be set meanwhile."""
-RESUME_POLL_S: Final = 0.05
-EXIT_POLL_MS: Final = 1_000
-STORE_TIMEOUT_MS: Final = 30_000
-STOP_GRACE_MS: Final = 5_000
+_RELOADED: Final = (
+    "Group",
+    ENVIRONMENT,
+    SECRET_ENVIRONMENT,
+    FILES,
+    SECRET_FILES,
+    "OpenFilesLimit",
+    "StopSignal",
+    "PrivilegedPorts",
+    "UseNetworkName",
+)
+_RESTARTED: Final = ("MemoryLimit", "CpuLimit")
+"""They belong to the resource's control group, which lasts until its stop."""
+PROGRAM_PROPERTIES: Final = tuple(
+    replace(known, level=TASK_LEVEL, default=None, reloadable=False if known.name in _RESTARTED else None)
+    for known in GenericApplication.info.private
+    if known.name in (*_RELOADED, *_RESTARTED)
+)
+"""They have no defaults, which the monitor of an earlier release would refuse."""
 
 
 class ScheduledTask(ResourceType):
     """A program that runs on a schedule."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
-        name="Scheduled Task",
+        name=TASK_TYPE,
         description="A program that runs on a schedule on the node that owns its group; once, even if the group moves.",
         private=(
             PropertyInfo(
@@ -77,9 +98,28 @@ class ScheduledTask(ResourceType):
                 default=86_400,
                 minimum=1,
                 maximum=2_000_000,
-                doc="Seconds after which a run is killed and the resource fails. A non-zero exit status is only "
-                "recorded.",
+                doc="Seconds after which a run is killed and the resource fails. A non-zero exit status only "
+                "degrades it.",
                 unit="s",
+            ),
+            PropertyInfo(
+                name="StopTimeout",
+                kind="D",
+                maximum=86_400,
+                doc="Seconds for which a planned stop waits for a run to finish. If unset: PendingTimeout.",
+                unit="s",
+                level=TASK_LEVEL,
+            ),
+            *PROGRAM_PROPERTIES,
+            PropertyInfo(
+                name=RUNS, kind="S", doc="The recent runs. Set automatically.", state="volatile", level=TASK_LEVEL
+            ),
+            PropertyInfo(
+                name=RUN_REQUEST,
+                kind="D",
+                doc="Counts the requests to run now. Set automatically.",
+                state="volatile",
+                level=TASK_LEVEL,
             ),
             PropertyInfo(
                 name=LAST_RUN,
@@ -89,14 +129,14 @@ class ScheduledTask(ResourceType):
                 state="volatile",
             ),
         ),
-        version=2,
+        version=3,
+        reloadable=True,
     )
     processes_only = True
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
-        self._stopping = threading.Event()
-        self._thread: threading.Thread | None = None
+        self._runner: Runner | None = None
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -109,129 +149,97 @@ class ScheduledTask(ResourceType):
         for name, read in (
             ("Schedule", lambda text: CronSchedule(text, str(values["TimeZone"]))),
             ("CommandLine", shlex.split),
-            (LAST_RUN, _parse_last_run),
+            (LAST_RUN, parse_last_run),
         ):
             try:
                 read(str(values[name]))
             except ValueError as error:
                 problems.append(f"{name} is {values[name]!r}: {error}")
-        return [*problems, *check_absolute(values, "CurrentDirectory")]
+        return [*problems, *GenericApplication.check(values)]
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Check the command line."""
-        return command_line_verdicts(change)
+        """Check the command line and the kind of group, and report when a change applies."""
+        yield from command_line_verdicts(change)
+        if change.new.parallel:
+            yield Verdict.refusal("", f"Resource {change.new.name!r}: {NOT_PARALLEL}", code="one-node")
+        if change.sets(RUN_REQUEST):
+            yield Verdict.effect("")
+        elif change.old is not None and change.changed and not change.needs_restart:
+            yield Verdict.effect(f"Task {change.new.name!r} applies {', '.join(change.changed)} from its next run on.")
+
+    @classmethod
+    def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
+        """Report failed runs until one succeeds."""
+        record = TaskRecord.of(resource.stored)
+        if record.failures and resource.online:
+            runs = "its last run" if record.failures == 1 else f"its last {record.failures} runs"
+            intro = f"Fix the cause that '{command('logs', resource.name)}' shows, and wait for the next run"
+            can_request = resource.cluster.level >= TASK_LEVEL
+            yield ResourceProblem(
+                code="task-failed",
+                summary=f"{resource.name} failed in {runs}",
+                cause=record.failure,
+                remedy=advice(f"{intro} or start one:", "task run", resource=resource.name)
+                if can_request
+                else f"{intro}.",
+            )
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the program, its script, the directory and the user exist."""
-        argv, directory = shlex.split(str(values["CommandLine"])), str(values.get("CurrentDirectory", ""))
-        script = script_of(argv, directory) if directory else ""
-        return missing(
-            programs=argv[:1],
-            files=filter(None, [script]),
-            directories=filter(None, [directory]),
-            users=filter(None, [str(values["User"])]),
-        )
+        """Check that this node has the program, script, directory and accounts, and can enforce the limits."""
+        return program.node_problems(values, [program.command_of(values)])
 
     def online(self) -> None:
-        """Resume the schedule from the run that the previous owner recorded."""
+        """Write the files, and resume the schedule."""
         if self.resource.instance:
-            raise ClusterError(
-                "one-node", "a task runs on one node, but its group runs on several: move it to an ordinary group"
-            )
-        if problems := self.ready({name: self._text(name) for name in ("CommandLine", "User")}):
+            raise ClusterError("one-node", NOT_PARALLEL.rstrip("."))
+        values = values_of(self.resource)
+        argv = program.command_of(values)
+        program.prepare(self.resource, values, argv)
+        user, _ = settings.account_of(values)
+        users = [user] if user and not user.isdecimal() else []
+        problems = missing(programs=[program.locate(values, argv[0])], users=users)
+        if problems:
             raise ClusterError("not-ready", "; ".join(problems))
-        warn_if_exposed(self.resource, shlex.split(self._text("CommandLine")))
-        schedule, now = CronSchedule(self._text("Schedule"), self._text("TimeZone")), datetime.now(UTC)
-        last, outcome = _parse_last_run(self._text(LAST_RUN))
-        if last is None:
-            self._record_run(last := now, "not yet")
-        due = schedule.after(last if self._text("IfMissed") == "run" else max(last, now))
-        if outcome == BEGUN:
-            self.resource.log_warning(f"the run of {last:%Y-%m-%d %H:%M:%S} UTC was interrupted")
-            if self._text("IfInterrupted") == "run":
-                due = last
-            else:
-                self._record_run(last, "interrupted")
-        self._thread = threading.Thread(target=self._run_schedule, args=(schedule, due), name="task", daemon=True)
-        self._thread.start()
+        self._runner = Runner(self.resource, values)
+        self._runner.start()
+        self.stop_during_start = "offline"
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Use the new values from the next run on."""
+        if self._runner is None or self.info.needing_restart(changed):
+            return False
+        self.check_again()
+        values = values_of(self.resource)
+        if {FILES, SECRET_FILES, "CurrentDirectory"}.intersection(changed):
+            self._runner.update_files(values)
+        self._runner.update(values)
+        return True
 
     def offline(self) -> None:
-        """Stop a run in progress with SIGTERM. The group does not wait for it to finish."""
-        self._stopping.set()
-        self.resource.stop_processes(self.resource.stop_left_ms(STOP_GRACE_MS))
+        """In a planned stop, wait up to StopTimeout for a run in progress. Then stop it."""
+        if self._runner is None:
+            return
+        wait_ms = self._stop_timeout_ms() if self.resource.reason.is_planned else 0
+        left_ms = self.resource.stop_left_ms(STOP_GRACE_MS, timeout_ms=wait_ms + 2 * STOP_GRACE_MS)
+        has_finished = self._runner.finish(wait_ms)
+        self._runner.abort()
+        if not has_finished and wait_ms:
+            self.resource.report_kill(f"its run had not finished after {wait_ms / 1_000:.0f} s")
+        self._runner.stop_processes(min(left_ms, STOP_GRACE_MS))
 
     def terminate(self) -> None:
         """Stop the schedule. The monitor kills a run in progress."""
-        self._stopping.set()
+        if self._runner is not None:
+            self._runner.abort()
 
     def looks_alive(self) -> bool:
         """Check that the scheduling thread runs."""
-        return self._thread is not None and self._thread.is_alive()
+        return self._runner is not None and self._runner.is_alive()
 
     is_alive = looks_alive
 
-    def _run_schedule(self, schedule: CronSchedule, due: datetime) -> None:
-        try:
-            while not self._stopping.wait(min((due - datetime.now(UTC)).total_seconds(), POLL_INTERVAL_S)):
-                self._wait_for_lease()
-                if (now := datetime.now(UTC)) >= due and not self._stopping.is_set():
-                    self._run(now)
-                    due = schedule.after(max(now, datetime.now(UTC)))
-        except ClusterError as error:
-            if not self._stopping.is_set():
-                self.resource.failed(error.message)
-
-    def _run(self, now: datetime) -> None:
-        self._record_run(now, BEGUN)
-        self._wait_for_lease()
-        if self._stopping.is_set():
-            return
-        argv, limit_s = shlex.split(self._text("CommandLine")), int(self._text("TimeLimit"))
-        process = self.resource.start_process(
-            argv, folder=self._text("CurrentDirectory"), user=self._text("User"), essential=False
-        )
-        status = self._wait_for_exit(process, limit_s * 1000)
-        if self._stopping.is_set():
-            return
-        summary = f"it exceeded its TimeLimit of {limit_s} s" if status is None else process.describe_end()
-        self.resource.stop_processes(STOP_GRACE_MS)
-        self._record_run(now, "succeeded" if status == 0 else f"failed: {summary}")
-        if status is None:
-            raise ClusterError("command-stuck", summary)
-        if status:
-            # The output stays in the service log, which fewer people may read than the event history.
-            self.resource.log_error(f"{summary}: {self.resource.last_output(500)}")
-            self.resource.report_event(f"a run has failed: {summary}", error=True)
-
-    def _wait_for_lease(self) -> None:
-        """Wait while the resource is suspended or about to be, until it resumes or is stopped."""
-        while not self.resource.may_serve and not self._stopping.wait(RESUME_POLL_S):
-            pass
-
-    def _wait_for_exit(self, process: Process, limit_ms: int) -> int | None:
-        """Return the exit status, or None on timeout. The time of a suspension does not count."""
-        status = None
-        while status is None and limit_ms > 0 and not self._stopping.is_set():
-            status = process.wait(min(limit_ms, EXIT_POLL_MS))
-            limit_ms -= EXIT_POLL_MS
-            self._wait_for_lease()
-        return status
-
-    def _record_run(self, moment: datetime, outcome: str) -> None:
-        """Set LastRun, and wait until the cluster has stored it or the resource is stopping."""
-        self.resource.properties[LAST_RUN] = f"{moment.isoformat(timespec='milliseconds')} {outcome}"
-        self.resource.wait_until(self._is_recorded, limit_ms=STORE_TIMEOUT_MS, every_ms=20)
-
-    def _is_recorded(self) -> bool:
-        return self._stopping.is_set() or self.resource.properties.is_stored(LAST_RUN)
-
-    def _text(self, name: str) -> str:
-        return text_property(self.resource, name)
-
-
-def _parse_last_run(text: str) -> tuple[datetime | None, str]:
-    """Parse LastRun into the start time and the outcome. Raises ValueError."""
-    moment, _, outcome = text.partition(" ")
-    return datetime.fromisoformat(moment).astimezone(UTC) if moment else None, outcome
+    def _stop_timeout_ms(self) -> int:
+        timeout_s = self.resource.properties.latest("StopTimeout")
+        return 1_000 * timeout_s if isinstance(timeout_s, int) else self.resource.pending_timeout_ms

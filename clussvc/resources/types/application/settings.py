@@ -31,6 +31,8 @@ Values = Mapping[str, PropertyValue]
 CPUS_MAX: Final = 1_024
 PRIVILEGED_PORTS: Final = "PrivilegedPorts"
 HOUR_MS: Final = 3_600_000
+_ACCOUNT: Final = r"[^\s:-][^\s:]*( [^\s:]+)*"
+"""A user or group. Those of a directory may have spaces, as in ``domain users``."""
 _CHECK_FORMS: Final = "http://..., https://..., tcp://HOST:PORT or a command"
 
 
@@ -172,7 +174,7 @@ def problems_in(values: Values) -> Iterator[str]:
             parse()
         except ValueError as error:
             yield str(error)
-    for name, pattern in (("User", r"([^\s:-][^\s:]*(:[^\s:]+)?)?"), ("Group", r"([^\s:-][^\s:]*)?")):
+    for name, pattern in (("User", f"({_ACCOUNT}(:{_ACCOUNT})?)?"), ("Group", f"({_ACCOUNT})?")):
         if not re.fullmatch(pattern, text_of(values, name)):
             yield f"{name} is {values[name]!r}; give one name or number"
     if ":" in text_of(values, "User") and text_of(values, "Group"):

@@ -16,7 +16,7 @@ from clussvc.resources.types.application.scheduled_task import ScheduledTask
 from tests.adapters.resources.conftest import alive, read_pid, spec
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
 
-LONG_AGO = "1999-01-01T00:00:00+00:00 succeeded"
+LONG_AGO = "1999-01-01T00:00:00.000+00:00 succeeded"
 RARELY = "every 99999d"
 """A schedule that is due once in the year 2000, and not again in this century."""
 

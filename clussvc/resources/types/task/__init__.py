@@ -1,0 +1,1 @@
+"""The schedule, runs, commands and metrics of the type Scheduled Task."""
