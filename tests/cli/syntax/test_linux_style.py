@@ -383,7 +383,6 @@ OF_REPLICATED_SERVICES = (
     *(f"replica {verb} WEB" for verb in ("status", "durability", "kept")),
     *("replica test-restore WEB --node NODE1", "replica setup-restore-tests WEB --schedule never"),
     *("replica configure-node WEB NODE1 --never-promoted", "replica rebuild WEB NODE1", "replica discard WEB label"),
-    *("task list", "task show App", "task run App"),
     "mariadb adopt WEB --rollback",
     *(f"mariadb {verb} WEB" for verb in ("status", "backup", "backups", "kept")),
     *("mariadb setup-backups WEB --repository /r", "mariadb restore WEB --latest", "mariadb discard WEB label"),
