@@ -11,11 +11,18 @@ from clussvc.deployment.arguments import GroupPlan
 Outcome = Literal["running", "succeeded", "rolled-back", "cancelled", "failed", "applied"]
 
 
+class RevisionInstance(TypedDict):
+    """A started instance, or a failover group itself."""
+
+    name: str
+    node: str
+
+
 class RevisionRow(TypedDict):
     """One revision of a group. The outcome ``applied`` stands for changes that were made without a deployment.
 
     ``restores`` is the revision to which a rollback returned, or 0. ``changes`` is the difference from the revision
-    that was in effect before.
+    that was in effect before. ``instances`` are those that run with its values.
     """
 
     revision: int
@@ -28,6 +35,7 @@ class RevisionRow(TypedDict):
     restores: int
     error: str
     changes: list[ChangedValue]
+    instances: list[RevisionInstance]
 
 
 class ServerRestart(TypedDict):

@@ -192,7 +192,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
     "Resource": (
         *later_fields("resource"),
         *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),
-        *("failures", "since_ms", "restarting", "pinned", "start"),
+        *("failures", "since_ms", "restarting", "pinned", "replaced", "start"),
     ),
     "FenceDevice": later_fields("fence"),
     "Network": later_fields("network"),

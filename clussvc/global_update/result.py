@@ -85,6 +85,8 @@ def with_state(config: Config, resource: Resource, state: ResourceState, detail:
     crosses = (resource.state is ResourceState.ONLINE) != (state is ResourceState.ONLINE)
     since_ms = at_ms if config.level >= 2 and (crosses or not resource.since_ms) else resource.since_ms
     restarting = resource.restarting and state not in (ResourceState.OFFLINE, ResourceState.FAILED)
+    if resource.replaced and state not in (resource.state, ResourceState.ONLINE):
+        resource = replace(resource, replaced={})
     return replace(resource, state=state, detail=detail, since_ms=since_ms, restarting=restarting)
 
 

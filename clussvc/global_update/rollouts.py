@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.replaced_values import REPLACED_LEVEL
 from clussvc.global_update.result import Accepted, Result, find_group, with_groups, with_resources
 from clussvc.global_update.updates import MarkRollout, PinValues, RecordRevision
 from clussvc.model.config import Config, Group, Resource
@@ -22,7 +23,7 @@ def pin_values(config: Config, update: PinValues) -> Result:
     for resource in (config.resources[key] for key in update.resources if key in config.resources):
         group = config.groups[resource.group]
         files = config.groups[group.instance_of or group.id].revision_files
-        pinned.append(replace(resource, pinned=with_files(update.values, files)))
+        pinned.append(replace(resource, pinned=with_files(update.values, files), replaced={}))
     return Accepted(config=with_resources(config, pinned))
 
 
@@ -58,11 +59,22 @@ def record_revision(config: Config, update: RecordRevision, at_ms: int) -> Resul
         return group
     revision = replace(update.revision, at_ms=update.revision.at_ms or at_ms)
     earlier = (known for known in group.revisions if known.number < revision.number)
-    files = {**files_by_digest(resource.private for resource in config.resources_of(group.id)), **group.revision_files}
+    files = {**files_by_digest(_known_values(config, group)), **group.revision_files}
     if not files.keys() >= {*revision.files}:
         template = "The configuration files of group {group!r} were changed meanwhile. Repeat the deployment."
         return Report.of("configuration-changed", Win32.INVALID_STATE, template, group=group.name)
     return Accepted(config=with_groups(config, [_with_revisions(group, (*earlier, revision), files)]))
+
+
+def _known_values(config: Config, group: Group) -> Iterator[Mapping[str, object]]:
+    """Yield the stored values of the group's resources, and those with which they may still run."""
+    for resource in config.resources_of(group.id):
+        yield resource.private
+        if config.level >= REPLACED_LEVEL:
+            for holder in (resource, *resource_instances(config, resource)):
+                yield holder.replaced
+                if holder.reload_failure is not None:
+                    yield holder.reload_failure.last_good
 
 
 def _with_revisions(group: Group, revisions: tuple[Revision, ...], files: Mapping[str, str]) -> Group:

@@ -486,6 +486,8 @@ class Resource:
     """Kept until an administrator next sets private properties."""
     pinned: Mapping[str, PropertyValue | None] = field(default_factory=dict, repr=False)
     """The values that it keeps instead of the configured ones until a deployment or a restart reaches it."""
+    replaced: Mapping[str, PropertyValue | None] = field(default_factory=dict, repr=False)
+    """The values that it had before they were set during its present run. Recorded from functional level 4 on."""
     warnings: Mapping[str, str] = field(default_factory=dict)
     """The warnings that the resource has raised during its latest run, by key."""
     failures: tuple[NodeFailure, ...] = ()

@@ -163,6 +163,7 @@ class ResourceHandle:
         self._origin = ResourceOrigin(cgroups, spec.resource)
         self._permit: int | None = None
         self._run = 0
+        self._printed_before_run = 0
         self.exited_in_run = -1
         """The number of the latest run in which an essential process exited or crashed, and was not killed."""
         self._checkpoint: int | None = None
@@ -209,6 +210,7 @@ class ResourceHandle:
         self.reason = reason
         self._checkpoint = self.stop_began_ms = self._limits = None
         self.is_waiting = False
+        self._printed_before_run = self._resource_log.printed_bytes()
         self._notices.begin_run()
         self.server_health.clear()
         self.suspended, self.replica_name, self._essential = False, "", []
@@ -670,7 +672,7 @@ class ResourceHandle:
             self._outputs.end(output)
 
     def last_output(self, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
-        return self._resource_log.last_output(limit_bytes)
+        return self._resource_log.last_output(limit_bytes, self._printed_before_run)
 
     def stop_left_ms(self, after_failure_ms: int | None = None, *, timeout_ms: int | None = None) -> int:
         limit_ms, call = self.pending_timeout_ms if timeout_ms is None else timeout_ms, self._pool.current()

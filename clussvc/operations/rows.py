@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.api.support.roles import Role
-from clussvc.model.operations import Operation
+from clussvc.model.operations import CANCELLED, Operation
 from clussvc.operations.stall import last_progress_ms
 
 if TYPE_CHECKING:
@@ -28,6 +28,7 @@ def required_role(operation: Operation) -> Role:
 def operation_row(operation: Operation) -> OperationRow:
     """Describe an operation, without its state, its steps' parameters or its secret arguments."""
     progress, error = operation.progress, operation.progress.error
+    has_failed_step = error is not None and error.code != CANCELLED and progress.position < len(operation.steps)
     return {
         "number": operation.number,
         "kind": operation.kind,
@@ -43,6 +44,7 @@ def operation_row(operation: Operation) -> OperationRow:
         "ended": operation.ended,
         "steps": [step.name for step in operation.steps],
         "steps_done": progress.position,
+        "failed_step": progress.position if has_failed_step else None,
         "progress": progress.lines[-1] if progress.lines else "",
         "lines": [*progress.lines],
         "line_count": progress.line_count,

@@ -62,7 +62,12 @@ def progress_after(operation: Operation, phase: Phase, failure: Failure | None) 
         case Phase.DO if failure is None:
             return replace(progress, position=progress.position + 1)
         case Phase.DO:
-            return replace(progress, error=failure, left_behind=operation.remedy)
+            assert failure is not None
+            failed = replace(progress, error=failure, left_behind=operation.remedy)
+            if failure.status == Win32.IO_PENDING and replace(operation, progress=failed).pending_undos:
+                # What the step has waited for is about to be undone, so the caller must not hear that it continues.
+                return replace(failed, error=replace(failure, status=Win32.RESOURCE_FAILED))
+            return failed
         case Phase.UNDO if failure is None:
             return replace(progress, undone=progress.undone + 1)
         case Phase.UNDO:

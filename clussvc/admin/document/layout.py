@@ -44,6 +44,8 @@ ENABLED: Final = "Enabled"
 WISH: Final = "PersistentState"
 NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
 """Error text for a misplaced single value. It does not quote the value, which may be a password."""
+_IGNORED_PREFIX: Final = "x-"
+"""Begins the names of sections that only hold YAML anchors."""
 _COMPOSE_FILE: Final = (
     "it looks like a Compose file, which the cluster does not read. Describe each service as a resource of the type "
     "Container or Generic Application, under 'groups: NAME: Resources:'; see the guide 'Settings of your own program' "
@@ -63,7 +65,8 @@ class BadDocument(Exception):
 def checked(document: Plain) -> Plain:
     """Return a copy of the document with keywords in canonical case. Raises BadDocument if its structure is wrong."""
     known = (CLUSTER, *SECTIONS)
-    found = _with_canonical_keys(document, known)
+    sections = {name: value for name, value in document.items() if not name.casefold().startswith(_IGNORED_PREFIX)}
+    found = _with_canonical_keys(sections, known)
     if "services" in found:
         raise BadDocument(_COMPOSE_FILE)
     for section, objects in found.items():

@@ -24,6 +24,7 @@ from clussvc.diagnostics.explain import present
 from clussvc.diagnostics.explain.causes import own_problems, underlying_problems
 from clussvc.diagnostics.explain.network_loss import describe_network
 from clussvc.diagnostics.history import operations, past, patterns
+from clussvc.diagnostics.history.causes import configured_name
 from clussvc.diagnostics.observed import is_current, nodes_without_lease, unreachable_nodes
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
@@ -228,6 +229,8 @@ class InsightHandler(Handler):
     def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> Sections:
         names = self._evidence.names(tag_of(type(target)).lower(), [target.name]) if target else ()
         names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
+        if isinstance(target, Group | Resource) and target.instance_of is not None:
+            names += tuple(map(configured_name, names))
         entries = self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms))
         attributes = self._attribute_events(target, at_ms) if isinstance(target, Group | Resource) else []
         entries = sorted([*entries, *attributes], key=lambda each: each.cursor)

@@ -18,6 +18,7 @@ class OperationRow(TypedDict):
 
     ``required_role`` may start and cancel it, and ``groups`` are the groups among its locks.
     ``last_progress_ms`` is the time of its last step or new message, or 0 if it has ended or that is unknown.
+    ``failed_step`` is the index in ``steps`` of the one that failed, also after a rollback.
     """
 
     number: int
@@ -34,6 +35,7 @@ class OperationRow(TypedDict):
     ended: bool
     steps: list[str]
     steps_done: int
+    failed_step: int | None
     progress: str
     lines: list[str]
     line_count: int

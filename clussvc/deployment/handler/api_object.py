@@ -22,11 +22,11 @@ class DeploymentHandler(Handler):
 
     @answers(api.deployment.history)
     def history(self, name: str) -> list[RevisionRow]:
-        from clussvc.deployment.handler.revisions import history_rows
+        from clussvc.deployment.handler.history import history_of
 
         self.require_level(OPERATIONS_LEVEL)
         group = self.group(name)
-        return history_rows(self.config, self.config.groups[group.instance_of or group.id])
+        return history_of(self.config, self.config.groups[group.instance_of or group.id])
 
     @answers(api.deployment.compare)
     def compare(self, source: Source) -> Comparison:

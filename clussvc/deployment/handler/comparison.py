@@ -35,11 +35,39 @@ TOO_LARGE: Final = (
 Pins = dict[str, PropertyValue | None]
 
 
-def plans_of(before: Config, after: Config, target: Target) -> list[GroupPlan]:
-    """Return a plan for each group of the target that needs one, providers first. Raises BadDocument."""
+def plans_of(stored: Config, running: Config, after: Config, target: Target) -> list[GroupPlan]:
+    """Return a plan for each group that differs from what is stored or runs, providers first. Raises BadDocument."""
     groups = [group for name in target.groups if (group := after.group_named(name)) is not None]
     groups.sort(key=lambda group: len(all_firm_providers(after, group)))
-    return [_plan(before, after, group, target) for group in groups if _has_work(before, after, group)]
+    plans = []
+    for group in groups:
+        if _has_work(stored, after, group) or (running is not stored and _has_work(running, after, group)):
+            plans.append(_plan(running, after, group, target))
+    if not plans:
+        _refuse_pending_restarts(stored, target)
+    return plans
+
+
+def _refuse_pending_restarts(config: Config, target: Target) -> None:
+    """Raise BadDocument instead of reporting that a resource is up to date if it still runs with other values."""
+    for resource in target.resources(config):
+        if any(holder.restart_pending for holder in (resource, *resource_instances(config, resource))):
+            raise BadDocument(
+                f"resource {resource.name!r} still needs a restart for an earlier change, which a deployment could "
+                f"not revert; run '{command('resource', 'restart', resource.name)}'"
+            )
+
+
+def catch_up_notes(stored: Config, running: Config, target: Target) -> Iterator[str]:
+    """Name the stored changes that have not taken effect, and that a revert would therefore discard."""
+    for resource in target.resources(stored):
+        in_use = running.resources[resource.id].private
+        names = [name for name in {**in_use, **resource.private} if in_use.get(name) != resource.private.get(name)]
+        if names:
+            yield (
+                f"Resource '{resource.name}' has not applied an earlier change of {', '.join(names)}. "
+                "If this deployment fails, it returns to the values that run now."
+            )
 
 
 def _has_work(before: Config, after: Config, group: Group) -> bool:
@@ -162,7 +190,7 @@ def unpin_idle(config: Config, group: Group) -> PinValues:
     return PinValues(resources=tuple(idle))
 
 
-def notes_of(before: Config, after: Config, target: Target, *, lists_resources: bool) -> Iterator[str]:
+def notes_of(before: Config, running: Config, after: Config, target: Target, *, lists_resources: bool) -> Iterator[str]:
     """Say what the deployment leaves as it is, although the user may expect otherwise."""
     for name, entry in target.groups.items():
         group = after.group_named(name)
@@ -183,6 +211,7 @@ def notes_of(before: Config, after: Config, target: Target, *, lists_resources: 
             if (
                 is_pending
                 and resource.id in after.resources
+                and running.resources[resource.id] is resource
                 and after.resources[resource.id].private == resource.private
             ):
                 restart = command("resource", "restart", resource.name)

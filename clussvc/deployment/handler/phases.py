@@ -17,8 +17,9 @@ from clussvc.admin.redaction import redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
-from clussvc.deployment.handler import comparison, omissions, revisions
+from clussvc.deployment.handler import aftermath, comparison, omissions, revisions
 from clussvc.deployment.handler.preflight import preflight
+from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.updates import Batch, RecordRevision, Update
@@ -65,16 +66,23 @@ class Phases:
         with _as_refusal():
             target = self._target()
             after = self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
+            running = self._running(target)
             comparison.require_room(self._before, after)
-            plans = comparison.plans_of(self._before, after, target)
-            notes = [*comparison.notes_of(self._before, after, target, lists_resources=not self._source.resource)]
+            if running is not self._before:
+                comparison.require_room(running, after)
+            plans = comparison.plans_of(self._before, running, after, target)
+            notes = [
+                *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource)
+            ]
+            notes += comparison.catch_up_notes(self._before, running, target)
             notes += mistake_notes(self._before, after)
             notes += verdict_notes(self._handler.access, self._before, after)
             if self._source.document is not None:
                 omissions.require_secrets(self._before, after, target.groups, plans)
                 notes += omissions.notes_of(self._before, target.groups)
                 notes += document_notes(self._before, target.groups)
-        values = [encoded(change) for change in value_changes(self._before, after, to_show=True)]
+        changes = value_changes(running, after, to_show=True) or value_changes(self._before, after, to_show=True)
+        values = [encoded(change) for change in changes]
         return {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
 
     def preflight(self, node: NodeId | None) -> Preflight:
@@ -94,8 +102,9 @@ class Phases:
             target = self._target()
             staged = self._stage(DryRun, target, identifier)
             after = staged.config() if self._source.revert else self._rehearse(target, staged)
+        running = self._running(target)
         for plan, group in self._groups(staged.config()):
-            _add(staged, comparison.pin_updates(self._before, staged.config(), group))
+            _add(staged, comparison.pin_updates(running, staged.config(), group))
             if not self._source.revert:
                 _add(staged, [self._new_revision(plan, after, group, target)])
         return Batch(updates=tuple(staged.updates), whole=True)
@@ -103,6 +112,7 @@ class Phases:
     def complete(self, identifier: str) -> Update:
         """Return the batch with the late changes."""
         dry_run = DryRun(self._handler.access, restoring=self._source.revert)
+        self._repair(dry_run)
         with _as_refusal():
             target = self._target()
             self._prepare(dry_run, late_changes(self._before, target), identifier)
@@ -117,10 +127,27 @@ class Phases:
     def _target(self) -> Target:
         return target_of(self._before, self._source, self._plans)
 
+    def _running(self, target: Target) -> Config:
+        """Return the configuration that the deployment starts from, and to which a revert returns."""
+        if self._source.revert:
+            return self._before
+        group = self._before.group_named(self._source.group)
+        resources = self._before.resources_of(group.id) if group else target.resources(self._before)
+        return as_running(self._before, resources)
+
+    def _repair(self, dry_run: DryRun) -> None:
+        operation = next(one for one in self._before.operations if one.number == self._handler.caller.operation)
+        for plan, group in self._groups(self._before):
+            if self._source.revert:
+                for start in aftermath.missed_starts(self._before, group, plan, operation):
+                    dry_run.execute(start)  # A paused node refuses it, which must not stop the revert.
+            if plan.rolls and (self._source.revert or plan.stop):
+                _add(dry_run, aftermath.cleared_failures(self._before, group, operation))
+
     def _stage(self, kind: Callable[..., DryRun], target: Target, identifier: str) -> DryRun:
         dry_run = kind(self._handler.access, restoring=self._source.revert)
         if not self._source.revert:
-            _add(dry_run, self._baselines())
+            _add(dry_run, self._baselines(self._running(target)))
         self._prepare(dry_run, early_changes(self._before, target), identifier)
         return dry_run
 
@@ -136,10 +163,10 @@ class Phases:
     def _groups(self, config: Config) -> list[tuple[GroupPlan, Group]]:
         return [(plan, group) for plan in self._plans if (group := config.group_named(plan.name)) is not None]
 
-    def _baselines(self) -> Iterator[Update]:
+    def _baselines(self, running: Config) -> Iterator[Update]:
         """Record what ordinary changes have made of the groups, while the resources still have those files."""
         for _, group in self._groups(self._before):
-            if baseline := revisions.unrecorded(self._before, group):
+            if baseline := revisions.unrecorded(running, group):
                 yield RecordRevision(group=group.id, revision=baseline)
 
     def _new_revision(self, plan: GroupPlan, after: Config, group: Group, target: Target) -> Update:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
@@ -118,9 +118,14 @@ def _present_files(config: Config, group: Group) -> dict[str, str]:
     return files_by_digest(resource.private for resource in config.resources_of(group.id))
 
 
+def with_present_files(config: Config, group: Group) -> Group:
+    """Return the group with the files that it would have if this configuration were recorded."""
+    return replace(group, revision_files={**group.revision_files, **_present_files(config, group)})
+
+
 def _expanded(config: Config, group: Group, content: Content) -> Content:
     """Return the content with its configuration files. Those of an unrecorded revision are still in the resources."""
-    files = {**group.revision_files, **_present_files(config, group)}
+    files = with_present_files(config, group).revision_files
     expanded = dict(content)
     for key, stored in content.items():
         if PARAMETERS in stored.entry:
@@ -226,9 +231,9 @@ def deployed_since(config: Config, group: Group, target: Revision) -> list[str]:
     return [resource.name for resource in resources if resource.name.casefold() not in target_names]
 
 
-def history_rows(config: Config, group: Group) -> list[RevisionRow]:
-    """Describe the revisions of a group."""
-    revisions = all_revisions(config, group)
+def history_rows(config: Config, group: Group, revisions: Sequence[Revision] = ()) -> list[RevisionRow]:
+    """Describe these revisions of a group, by default all, without their instances."""
+    revisions = revisions or all_revisions(config, group)
     contents = [_expanded(config, group, unpack(revision.content)) for revision in revisions]
     # A property that has been secret at any time is masked in all revisions.
     objects = (stored for content in (*contents, content_of(config, group)) for stored in content.values())
@@ -251,6 +256,7 @@ def history_rows(config: Config, group: Group) -> list[RevisionRow]:
                 "restores": revision.restores,
                 "error": revision.error,
                 "changes": [encoded(change) for change in _changes(base, content, secret)] if base else [],
+                "instances": [],
             }
         )
         was_in_effect = was_in_effect or revision.took_effect  # A failed first deployment stays configured.

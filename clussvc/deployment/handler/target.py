@@ -14,13 +14,14 @@ from clussvc import api
 from clussvc.admin.document import BadDocument, changes_to, checked
 from clussvc.admin.document.defaults import with_defaults
 from clussvc.admin.document.desired_states import with_inherited_states
-from clussvc.admin.document.layout import ENABLED, PARAMETERS, RESOURCES, WISH, Plain
+from clussvc.admin.document.layout import ENABLED, PARAMETERS, RESOURCES, WISH, Plain, resource_entries
 from clussvc.api.requests import Change
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.handler import omissions, revisions
+from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.rules import abandoned_revision
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.deployments import Revision, in_effect
 from clussvc.model.suggestions import command
 from clussvc.nlb.balancers import has_balancer
@@ -40,6 +41,11 @@ class Target:
     """The section ``groups`` of a document."""
     deleted: Sequence[str] = ()
     restores: int = 0
+
+    def resources(self, config: Config) -> list[Resource]:
+        """Return the existing resources that it lists or deletes."""
+        names = [*(name for name, _ in resource_entries(self.groups)), *self.deleted]
+        return [resource for resource in map(config.resource_named, names) if resource is not None]
 
 
 def target_of(config: Config, source: Source, plans: Sequence[GroupPlan] = ()) -> Target:
@@ -69,7 +75,9 @@ def _whole_target(config: Config, source: Source) -> Target:
         entry = {one.name: one for one in source.common} | {PARAMETERS: {one.name: one for one in source.private}}
         groups = {config.groups[resource.group].name: {RESOURCES: {resource.name: entry}}}
     elif (group := config.group_named(source.group)) is not None:
-        revision = _revision(config, group, source.revision)
+        running = as_running(config, config.resources_of(group.id))
+        revision = _revision(running, group, source.revision, has_pending=running is not config)
+        group = revisions.with_present_files(running, group)
         groups = {group.name: revisions.document_entry(config, group, revisions.unpack(revision.content))}
         deleted, restores = revisions.deployed_since(config, group, revision), revision.number
     else:
@@ -119,7 +127,7 @@ def _add_unstarted(config: Config, group: Group, entry: Plain) -> None:
             resources[resource.name] = {}
 
 
-def _revision(config: Config, group: Group, number: int | None) -> Revision:
+def _revision(config: Config, group: Group, number: int | None, *, has_pending: bool) -> Revision:
     known = revisions.all_revisions(config, group)
     usable = [revision for revision in known if revision.took_effect]
     see_history = f"See: {command('deploy', 'history', group.name)}"
@@ -128,7 +136,7 @@ def _revision(config: Config, group: Group, number: int | None) -> Revision:
             f"No deployment of group '{group.name}' has succeeded, so there is no revision to return to. Fix the cause "
             f"and deploy again. {see_history}"
         )
-    if number is None and usable and abandoned_revision(config, group) == known[-1]:
+    if number is None and usable and (has_pending or abandoned_revision(config, group) == known[-1]):
         return usable[-1]
     if number is None:
         contents = [revisions.unpack(revision.content) for revision in usable]
@@ -141,6 +149,9 @@ def _revision(config: Config, group: Group, number: int | None) -> Revision:
             return revision
         if revision.number == number:
             raise NoSuchRevision(f"Revision {number} of group '{group.name}' never took effect. {see_history}")
+    if has_pending and known and number == known[-1].number + 1:
+        restart = command("group", "restart", group.name)
+        raise NoSuchRevision(f"Revision {number} of group '{group.name}' only waits for a restart: {restart}")
     raise NoSuchRevision(f"Group '{group.name}' has no revision {number}. {see_history}")
 
 

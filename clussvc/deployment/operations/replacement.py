@@ -64,10 +64,10 @@ def _next_due(run: Run, plan: GroupPlan, instances: Sequence[Instance]) -> Insta
         if instance.group in state.touched:
             return True
         if deployment.phase is Phase.REVERTING:
-            return instance.unproven and instance.outdated
+            return instance.outdated
         if instance.unproven or instance.drained:
             return True  # An earlier operation may have given it the new values, but it has not passed.
-        return bool(instance.outdated or plan.start or plan.stop)
+        return bool(instance.outdated or instance.fault or plan.start or plan.stop)
 
     due = [instance for instance in instances if is_due(instance)]
     for instance in due:

@@ -10,6 +10,7 @@ from typing import Final
 
 from clussvc.compat.events import is_exit
 from clussvc.global_update.object_values import PRIVATE
+from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.resource_manager.state_machine import STABLE_AFTER_MS
 
@@ -30,6 +31,12 @@ class Suspect:
     """Whether the property has been changed again since that failure."""
     node: str = ""
     """The node of the failure, if the resource has run with the change on another one."""
+
+
+def configured_name(name: str) -> str:
+    """Return the name under which an object's changes are recorded. For an instance, that is its parent's."""
+    parent, _, number = name.rpartition(INSTANCE_SIGN)
+    return parent if parent and number.isdecimal() else name
 
 
 def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor: int) -> Suspect | None:
@@ -93,7 +100,13 @@ def standing_cause(resource: str, entries: Sequence[HistoryEntry]) -> Suspect | 
 
 def _events_of(resource: str, entries: Sequence[HistoryEntry], cursor: int) -> list[HistoryEntry]:
     """Return the events of the resource that had this name at that cursor, without those of a deleted namesake."""
-    own = [each for each in entries if (each.record.kind, each.record.object) == ("resource", resource)]
+    parent = configured_name(resource)
+    own = [
+        entry
+        for entry in entries
+        if entry.record.kind == "resource"
+        if entry.record.object == resource or (entry.record.object == parent and entry.record.name not in _STATES)
+    ]
     deletions = (entry.cursor for entry in own if entry.record.name == "resource.deleted")
     deleted = max((deletion for deletion in deletions if deletion < cursor), default=-1)
     return [entry for entry in own if entry.cursor > deleted]

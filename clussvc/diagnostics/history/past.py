@@ -20,7 +20,7 @@ from clussvc.compat.events import (
     without_process_ids,
     without_times,
 )
-from clussvc.diagnostics.history.causes import Suspect, likely_cause, likely_cause_on_node
+from clussvc.diagnostics.history.causes import Suspect, configured_name, likely_cause, likely_cause_on_node
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.diagnostics.history.outages import GroupHistory, Outage
 from clussvc.global_update.object_values import POSSIBLE_OWNERS, PRIVATE
@@ -369,7 +369,8 @@ def by_relevance(
     """Order changes: those of the failing resources first, and otherwise the newest. The suspects are left out."""
     named = [(each.entry.cursor, each.change) for each in suspects]
     others = [(entry, change) for entry, change in reversed(changes) if (entry.cursor, change) not in named]
-    return sorted(others, key=lambda each: each[1].kind != "resource" or each[1].object not in failing)
+    names = {*failing, *map(configured_name, failing)}
+    return sorted(others, key=lambda each: each[1].kind != "resource" or each[1].object not in names)
 
 
 def preceding_changes(group: str, outage: Outage, entries: Sequence[HistoryEntry]) -> Iterator[str]:
@@ -394,7 +395,8 @@ def preceding_changes(group: str, outage: Outage, entries: Sequence[HistoryEntry
     recent = [each for each in before if each.at_ms > first.at_ms - CHANGES_LOOKBACK_MS]
     changes = settings_changed(each for each in recent if set_up is None or each.cursor > set_up.cursor)
     is_node_loss = outage.cause.name in LOSSES
-    changes = [each for each in changes if not is_node_loss or each[1].object in failed]
+    names = {*failed, *map(configured_name, failed)}
+    changes = [each for each in changes if not is_node_loss or each[1].object in names]
     others = by_relevance(changes, failed, suspects[:CHANGES_MAX])
     if not others:
         period = "after it first came online" if set_up in recent else "in the preceding 24 hours"

@@ -58,7 +58,7 @@ class RecordedHistory(History):
 
     def suspected_change(self, resource: Resource) -> SuspectedChange | None:
         """Return the change that ``explain /last`` names as the likely cause."""
-        suspect = standing_cause(resource.name, self._newest([resource.name]))
+        suspect = standing_cause(resource.name, self._newest([one.name for one in self._with_parent(resource)]))
         if suspect is None:
             return None
         entry, change, author = suspect.entry, suspect.change, suspect.entry.record.author

@@ -47,6 +47,8 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
     elif has_events and not update.text and update.key in resource.warnings:
         former = resource.warnings[update.key]
         records = _cleared(resource, node, update.key, former)
+    if RESTART_PENDING_KEY in resource.warnings and RESTART_PENDING_KEY not in warnings:
+        resource = replace(resource, replaced={})
     changed = [replace(resource, warnings=warnings)] if warnings != resource.warnings else []
     return Accepted(config=with_resources(config, changed), records=records)
 

@@ -20,6 +20,7 @@ from clussvc.global_update.instances import (
     resource_instances,
 )
 from clussvc.global_update.refusals import instance_required
+from clussvc.global_update.replaced_values import with_replaced_values
 from clussvc.global_update.result import (
     BY_ADMINISTRATOR,
     Accepted,
@@ -187,6 +188,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     bad = check_no_instance(config, resource) or _check_expected(config, resource, update)
     if bad is not None:
         return bad
+    before = config
     if update.private and not update.because:
         config = without_pins(without_reload_failures(config, resource), resource, update.private)
         resource = config.resources[resource.id]
@@ -216,8 +218,11 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of resource {resource.name} were set: {names}."
     because = update.because or BY_ADMINISTRATOR
+    after = with_resources(config, everywhere)
+    if reconfigured and update.private:
+        after = with_replaced_values(before, after, resource)
     return Accepted(
-        config=_with_enabled_state(config, with_resources(config, everywhere), changed),
+        config=_with_enabled_state(config, after, changed),
         records=event_records("resource.properties", message, kind="resource", subject=resource.name, because=because),
     )
 

@@ -115,7 +115,7 @@ def _with_failure(resource: Resource, failure: ResourceFailure, node: NodeId, at
     )
     # A failure and the restart may arrive in one report, which then has no change of state.
     since_ms = at_ms if resource.state is ResourceState.ONLINE else resource.since_ms
-    return replace(without_ignored_failure(resource), failures=(*kept.values(), record), since_ms=since_ms)
+    return replace(without_ignored_failure(resource), failures=(*kept.values(), record), since_ms=since_ms, replaced={})
 
 
 def _with_recovery(config: Config, resource: Resource) -> Resource:

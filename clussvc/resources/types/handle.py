@@ -384,7 +384,7 @@ class Resource(Protocol):
         """
 
     def last_output(self, limit_bytes: int = 4_096) -> str:
-        """Return the end of the output of the resource's processes in this and earlier runs under this monitor, without
+        """Return the end of the output of the resource's processes since it was last brought online, without
         control characters; empty if there is none.
         """
 

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import ReportStates, ResourceFailure
+from clussvc.global_update.updates import ReportStates, ResourceFailure, SetResourceWarning
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.states import ResourceState
 from clussvc.nlb.farm_state import farms
 from tests.cli.fake_access import FakeAccess
@@ -40,6 +41,8 @@ class Releases(FakeAccess):
         """The resources that fail a check on request, and for each request its nodes and those that were serving."""
         self.starts = []
         """Each start of a program: its node, its command line, and the nodes that were taking clients."""
+        self.reports_pending = False
+        """Whether programs report that they need a restart, as real ones do."""
         self._runs = {}
         super().__init__()
 
@@ -80,7 +83,17 @@ class Releases(FakeAccess):
                 self.starts.append((before.node_name(before.groups[resource.group].owned), line, serving))
                 if resource.state is ResourceState.FAILED:
                     self.crash(resource.name)
+            if line and self.reports_pending:
+                self._report_pending(
+                    resource, resource.state is ResourceState.ONLINE and self._runs[resource.id] != line
+                )
         return did
+
+    def _report_pending(self, resource, is_pending):
+        if is_pending != (RESTART_PENDING_KEY in resource.warnings):
+            node = self.config().groups[resource.group].owned
+            text = RESTART_PENDING_PREFIX + "CommandLine" if is_pending else ""
+            self._must(SetResourceWarning(resource=resource.id, node=node, key=RESTART_PENDING_KEY, text=text))
 
     def inquire(self, question, nodes=()):
         if question["topic"] == "check-now":

@@ -12,7 +12,7 @@ from clussvc.autonomy.observation import describe_running, online_instances, ser
 from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.history import absences, availability, incidents, operations, past
-from clussvc.diagnostics.history.causes import Suspect, standing_cause
+from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.outages import (
     FARM_HEALTH,
@@ -201,8 +201,18 @@ class EvidenceCollector:
         maintenance = self._maintenance(group, outage)
         sentences += [*missing, *operations.describe_maintenance(group.name, outage, maintenance)]
         if any(each.record.name == "resource.failed" for each in outage.steps):
-            sentences += past.preceding_changes(group.name, outage, own)
+            sentences += past.preceding_changes(group.name, outage, self._with_parent_events(group, own))
         return sentences, past.outage_steps(outage, [*self.newest(nets, 1), *maintenance], lines)
+
+    def _with_parent_events(self, group: Group, own: Sequence[HistoryEntry]) -> Sequence[HistoryEntry]:
+        """Add the events of an instance's parallel group, under whose names all changes are recorded."""
+        if group.instance_of is None:
+            return own
+        config = self._access.config()
+        names = self.names("group", [config.groups[group.instance_of].name])
+        names += self.names("resource", (resource.name for resource in config.resources_of(group.instance_of)))
+        entries = {entry.cursor: entry for entry in (*own, *self.newest(Selection(objects=names)))}
+        return [entries[cursor] for cursor in sorted(entries)]
 
     def _logs_around(self, outage: Outage) -> dict[str, list[LogLine]]:
         unknown = outage.onset.at_least and outage.cause.name in LOSSES
@@ -269,8 +279,12 @@ class EvidenceCollector:
 
     def suspects(self, resources: Iterable[str]) -> list[Suspect]:
         """Return the changes that are still in effect and probably keep these resources from starting."""
-        causes = (standing_cause(name, self.newest(Selection(objects=(name,)))) for name in resources)
-        return [suspect for suspect in causes if suspect is not None]
+        suspects = {}
+        for name in resources:
+            suspect = standing_cause(name, self.newest(Selection(objects=(name, configured_name(name)))))
+            if suspect is not None:
+                suspects[suspect.entry.cursor, suspect.change.object] = suspect  # Instances share their cause.
+        return [*suspects.values()]
 
     def timeline(self, since_ms: int) -> list[TimelineRow]:
         """Return the downtimes since then."""

@@ -221,9 +221,9 @@ class Systemctl:
             )
         return units
 
-    def recent_journal(self, name: str) -> str:
+    def recent_journal(self, name: str, since: str = "-1min") -> str:
         """Return the unit's most recent journal lines; empty if they are not available."""
-        argv = ["env", "LC_ALL=C", "journalctl", "--no-pager", "--quiet", "--output=cat", "--since=-1min"]
+        argv = ["env", "LC_ALL=C", "journalctl", "--no-pager", "--quiet", "--output=cat", f"--since={since}"]
         with contextlib.suppress(ClusterError):
             result = self._run([*argv, f"--lines={JOURNAL_LINES}", f"--unit={name}"], JOURNAL_TIMEOUT_MS)
             if result.status == 0:

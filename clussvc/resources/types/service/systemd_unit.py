@@ -132,6 +132,7 @@ class SystemdUnit:
         self._upgrade_limit_ms = max(UPGRADE_MS, limit_ms)
         # A oneshot unit must not run twice, so its override has to be loaded before the start.
         overridden = self._apply_override(before, reload_now=any(unit.type == "oneshot" for unit in before))
+        began_s = time.time()
         family, output = self._bring_up(name, deadline_ms)
         # Only now has systemd loaded all the units through which the override could close an ordering cycle.
         with contextlib.suppress(ClusterError):
@@ -141,7 +142,7 @@ class SystemdUnit:
             if _missing(family):
                 family, output = self._bring_up(name, deadline_ms)
         if missing := _missing(family):
-            raise ClusterError("service-failed", self._explain_start_failure(missing[0], output))
+            raise ClusterError("service-failed", self._explain_start_failure(missing[0], output, began_s))
         self._overridden = overridden
         self._guarded = frozenset(unit.id for unit in family if overridden and unit.stop_commands)
         self._killed = False
@@ -186,11 +187,11 @@ class SystemdUnit:
         can_be_killed = self._overridden and self._processes is not None and not needs_systemd
         self.groups = [each.group for each in processes] if can_be_killed else None
 
-    def _explain_start_failure(self, unit: UnitStatus, output: str) -> str:
+    def _explain_start_failure(self, unit: UnitStatus, output: str, began_s: float) -> str:
         text = unit.describe()
         if unit.active == "inactive" and not output:
             text += ": it ended as soon as it was started, or a condition in its unit file is not met on this node"
-        journal = self._systemctl.recent_journal(unit.id) or output
+        journal = self._systemctl.recent_journal(unit.id, f"@{began_s:.6f}") or output
         return f"{text}. Its journal: {journal}" if journal else f"{text}; see journalctl -u {unit.id}"
 
     @property

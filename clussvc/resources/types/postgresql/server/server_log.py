@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -42,6 +43,7 @@ class ServerLog:
         self._resource = resource
         self._path = ""
         self._user = ""
+        self._earlier_bytes = 0
         self._data: GuardedPath | None = None
 
     def start(self, argv: Sequence[str], user: str) -> Process:
@@ -55,6 +57,7 @@ class ServerLog:
             self._path = ""
         else:
             self._resource.clear_warning("log")
+        self._earlier_bytes = self._size() if self._path else 0
         prefix = ["sh", "-c", _APPEND, self._path] if self._path else []
         return self._resource.start_process([*prefix, *argv], user=user, essential=False)
 
@@ -67,9 +70,19 @@ class ServerLog:
             return self._resource.last_output()
         try:
             with GuardedPath(self._path).open_chosen(self._user) as log:
-                return masking.read_tail(log, TAIL_BYTES).strip()
+                size = log.seek(0, os.SEEK_END)
+                was_rotated = size < self._earlier_bytes
+                new_bytes = size if was_rotated else size - self._earlier_bytes
+                return masking.read_tail(log, min(new_bytes, TAIL_BYTES)).strip() if new_bytes else ""
         except OSError:
             return ""
+
+    def _size(self) -> int:
+        try:
+            with GuardedPath(self._path).open_chosen(self._user) as log:
+                return log.seek(0, os.SEEK_END)
+        except OSError:
+            return 0
 
     def _problem(self, user: str) -> str:
         """Return why the server cannot write to the file, with the remedy; empty if it can."""

@@ -138,6 +138,15 @@ def test_a_failure_has_the_last_output_without_escapes_and_secrets(driver, tmp_p
     assert detail.endswith("SIGSEGV: ...login with *** refused")
 
 
+def test_a_failed_check_does_not_quote_the_output_of_an_earlier_run(driver, tmp_path):
+    old = shell(tmp_path, "echo old release; touch printed; sleep 99", ReadinessCheck="test -e printed")
+    assert ONLINE is driver.online(old).state
+    stop(driver, old)
+
+    detail = failure_of(driver, shell(tmp_path, "sleep 99", ReadinessCheck="false", StartTimeout=1))
+    assert "did not pass" in detail and "old release" not in detail
+
+
 def test_a_failure_shows_no_part_of_a_long_marked_secret(driver, tmp_path):
     signed = "".join(f"{number}x" for number in range(110))
     app = shell(tmp_path, "echo rejected $SIGNED; exit 3", Environment=(f"SIGNED={signed}",))
