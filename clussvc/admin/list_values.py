@@ -91,6 +91,7 @@ def comma_notes(info: TypeDeclaration, assigned: Iterable[Assigned]) -> Iterator
             or known.name not in ("Environment", "SecretEnvironment", "Settings")
             or known.kind != "M"
             or one.format
+            or "\n" in one.text
         ):
             continue
         items = items_of(known, one.text, one.parts)

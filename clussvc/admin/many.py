@@ -211,7 +211,7 @@ def _batch_refusal(
     numbered = numbered and count > 1
     template = "{refusal} This is change {position} of {changes}; none of them was made." if numbered else "{refusal}"
     shown = without_outcome(reason) if numbered else reason
-    message = Message(template, refusal=shown, change=method, position=position, changes=count)
+    message = Message(template, refusal=shown, change=method, subject=name, position=position, changes=count)
     return replace(refusal, message=message)
 
 

@@ -34,6 +34,7 @@ _COMMAND: Final = {"syntax": "command"}
 _PATH: Final = {"syntax": "path"}
 _SETTINGS: Final = {"syntax": "settings"}
 _TEXT: Final = {"syntax": "text"}
+_HEADERS: Final = {**_TEXT, "item_start": r"[\w-]+:", "level": 4}
 _SAMBA_SETTINGS: Final = {**_SETTINGS, **_LEVEL_2, "item_start": r"[A-Za-z0-9][A-Za-z0-9_ \t.:*+-]*="}
 
 _ADDRESS: Final[Mapping[str, _Traits]] = {
@@ -48,6 +49,8 @@ _ADDRESS: Final[Mapping[str, _Traits]] = {
     "ResetConnections ProbePort": _LEVEL_2,
 }
 _PROGRAM: Final[Mapping[str, _Traits]] = {
+    "CheckHeaders": _HEADERS,
+    "CheckStatus": {"level": 4},
     "CheckInterval CheckTimeout": _MS,
     "StartTimeout StopTimeout": _S,
     "MemoryLimit": _MIB,
@@ -89,6 +92,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "Health Check": {
         "": _type(Capability.CHECK, reloadable=True),
         "Target": _COMMAND,
+        "CheckHeaders": _HEADERS,
         "Interval Timeout StartPeriod": _MS,
     },
     "IP Address": _ADDRESS,

@@ -11,7 +11,7 @@ from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli import commands
-from cluster_cli.commands import preview, properties, secret_values
+from cluster_cli.commands import preview, properties, secret_values, yaml_file
 from cluster_cli.commands.declaration import argument, change, option, query, together
 from cluster_cli.commands.kinds import FILE, GROUP, RESOURCE, Amount, Number
 from cluster_cli.output import render, tables, terminal
@@ -102,17 +102,23 @@ def _revision_screen(session: Session, group: str, rows: Sequence[RevisionRow], 
 
 @change("deploy apply")
 @argument("file", FILE)
+@yaml_file.VARIABLES
 @_TIMES
-def apply(session: Session, file: str, min_healthy_s: int | None, ready_timeout_s: int | None) -> Screen:
+def apply(
+    session: Session,
+    file: str,
+    var: Sequence[str],
+    var_file: str | None,
+    min_healthy_s: int | None,
+    ready_timeout_s: int | None,
+) -> Screen:
     """Roll out the groups in a YAML file, and revert them if they fail.
 
     'cluster deploy FILE' is enough; the FILE - is standard input. New groups are created and started.
     """
-    from cluster_cli.inputs import documents
-
-    document = documents.read(file)
-    session.require_level(LEVEL)
-    return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s))
+    with yaml_file.opened(session, file, var, var_file) as document:
+        session.require_level(LEVEL)
+        return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s))
 
 
 @change("deploy set")

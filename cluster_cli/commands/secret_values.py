@@ -11,7 +11,7 @@ from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import SECRET_PROPERTIES
-from clussvc.model.user_input.programs import SETTING_LISTS, split_entry
+from clussvc.model.user_input.programs import SETTING_LISTS, VARIABLE_LISTS, split_entry
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 MARKS_LEVEL: Final = 2
@@ -35,8 +35,27 @@ def read_files(sources: Sequence[str], others: Iterable[str] = ()) -> list[Assig
     names = [name.casefold() for name in (*others, *(name for name, _ in pairs))]
     if pairs and len(set(names)) < len(names):
         raise UsageError("A property that is read from a file cannot have a second value.")
-    texts = {name: read_secret(name, file) for name, file in pairs}
-    return [Assigned(name=name, text=text, parts=tuple(text.splitlines())) for name, text in texts.items()]
+    return [_assignment(name, read_secret(name, file)) for name, file in pairs]
+
+
+def _assignment(name: str, text: str) -> Assigned:
+    is_variables = name.casefold().replace("_", "") in VARIABLE_LISTS  # Templates have secret_environment.
+    # A script may have a property Environment of its own, with a value such as "production".
+    is_word = name.casefold() == "environment" and "=" not in text and "\n" not in text
+    if is_variables and not is_word:
+        # A template gets only the text, and recognises a file by a line break.
+        return from_environment_file(name, f"{text}\n")
+    return Assigned(name=name, text=text, parts=tuple(text.splitlines()))
+
+
+def from_environment_file(name: str, text: str) -> Assigned:
+    """Return the assignment of a list of variables. Raises UsageError with the line."""
+    from cluster_cli.inputs.environment_files import environment_items
+
+    try:
+        return Assigned(name=name, text=text, parts=environment_items(text))
+    except ValueError as error:
+        raise UsageError(f"The file for {name} cannot be used: {error}.") from None
 
 
 def read_secret(name: str, source: str) -> str:
@@ -67,8 +86,10 @@ def read_secret(name: str, source: str) -> str:
             raise CommandFailed(
                 Win32.FILE_NOT_FOUND, f"The file for {name} cannot be read: {reason}. {remedy}", "no-file"
             ) from None
-        except UnicodeDecodeError:
-            raise UsageError(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None
+        except UnicodeDecodeError as error:
+            line = error.object.count(b"\n", 0, error.start) + 1
+            remedy = "save it as UTF-8, or a binary key as base64"
+            raise UsageError(f"The value for {name} is not UTF-8 text in line {line}; {remedy}.") from None
     if not text:
         raise UsageError(f"The value for {name} is empty; nothing was changed.")
     return text

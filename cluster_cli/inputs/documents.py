@@ -9,29 +9,31 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
 import yaml
 
-from clussvc.api.support.sizes import REQUEST, check_document, require_size, too_large
+from clussvc.api.support.sizes import check_document, require_size
 from clussvc.compat.win32 import Win32
 from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input import units
-from clussvc.model.user_input.config_files import SOURCE
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.text import read_text
 from cluster_cli.inputs import yaml_size
 from cluster_cli.inputs.local_files import read_source
+from cluster_cli.inputs.locations import Locations
+from cluster_cli.inputs.sources import ReadFile, resolve_sources
+from cluster_cli.inputs.variables import Variables
+from cluster_cli.inputs.yaml_errors import ODD_SPACE, describe_error, odd_space
 from cluster_cli.session import CommandFailed
 
 BYTES_MAX: Final = 256 << 20
 """Size limit of a file. With its indentation, YAML can be much longer than the request that it becomes."""
 _FENCED: Final = re.compile(r"\s*```[^\n]*\n(?P<yaml>.*\n)```\s*", re.DOTALL)
-_ODD_SPACE: Final = re.compile(r"^[ -]*[\u00a0\u2007\u202f]|^[^:#'\"]*:[\u00a0\u2007\u202f]")
-_NO_BREAK: Final = "it has a no-break space, as text copied from a web page does; type an ordinary space"
 _NOT_A_LIST: Final = (
     "list items must be single values. Objects are not listed with '-', but under their names, as in "
     "'Resources: {APP: {Type: Generic Application}}'. An item that contains ': ' needs quotes"
@@ -57,7 +59,7 @@ class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[mi
 def _represent_text(dumper: Any, text: str) -> Any:
     is_block = "\n" in text
     # Only double quotes keep every kind of line break as it is.
-    needs_quotes = _ODD_SPACE.search(text) or (is_block and not text.replace("\n", "").isprintable())
+    needs_quotes = ODD_SPACE.search(text) or (is_block and not text.replace("\n", "").isprintable())
     return dumper.represent_scalar(
         "tag:yaml.org,2002:str", text, style='"' if needs_quotes else "|" if is_block else None
     )
@@ -91,56 +93,74 @@ def _with_timeout_units(entries: Any) -> Any:
     }
 
 
-def read(name: str) -> dict[str, Any]:
-    """Read a document from a file, or from standard input for ``-``. Raises CommandFailed with the line and a
-    remedy.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Document:
+    """A YAML file that has been read."""
+
+    content: dict[str, Any]
+    """What the service takes: variables are replaced, and sources are read."""
+    notes: list[str]
+    locations: Locations
+
+
+def from_text(
+    text: str,
+    variables: Mapping[str, str] | None = None,
+    files: Mapping[str, str] | None = None,
+    *,
+    name: str = "The file",
+) -> Document:
+    """Read a document without using the disk or the environment. Raises CommandFailed with the line and a remedy.
+
+    If ``variables`` is None, ``${NAME}`` is plain text. ``files`` has the text of each ``source`` by its name.
     """
+    texts = {os.path.normpath(file): content for file, content in (files or {}).items()}
+
+    def read_file(file: str) -> str:
+        if os.path.normpath(file) not in texts:
+            raise ValueError(f"{file} was not sent; send it with the document, under that name")
+        return texts[os.path.normpath(file)]
+
+    return _load(name, text.removeprefix("\ufeff"), variables, read_file)
+
+
+def from_file(name: str, variables: Mapping[str, str] | None = None) -> Document:
+    """Read a document from a file, or from standard input for ``-``. Raises CommandFailed like ``from_text``."""
     try:
         data = sys.stdin.buffer.read(BYTES_MAX + 1) if name == "-" else _content(Path(name))
         if len(data) > BYTES_MAX:
             raise ValueError(f"it is larger than {BYTES_MAX >> 20} MiB; split it into several files")
-        document = parse_yaml(read_text(data))
-        _read_sources(document, Path(name).parent)
-        require_size(yaml_size.SUBJECT, document)
-        check_document(document)
-        return document
-    except ClusterError as problem:
-        raise CommandFailed(
-            Win32.INVALID_DATA, f"{name} cannot be used: {problem.message}", "bad-document"
-        ) from problem
+        text = read_text(data)
     except OSError as problem:
         raise CommandFailed(
             Win32.FILE_NOT_FOUND, f"{name} cannot be read: {problem.strerror or problem}.", "no-file"
         ) from problem
     except ValueError as problem:
-        raise CommandFailed(Win32.INVALID_DATA, f"{name} cannot be used: {problem}.", "bad-document") from problem
+        raise _unusable(name, f"{problem}.") from problem
+    return _load(name, text, variables, lambda file: read_source(Path(name).parent / os.path.expanduser(file)))
 
 
-def _read_sources(document: dict[str, Any], directory: Path) -> None:
-    """Replace the source of each configuration file with the content of that local file.
-
-    Raises ValueError or ClusterError(``too-large``).
-    """
-    characters = 0
-    for name, file in _files(document):
-        keys = {key.casefold(): key for key in file}
-        if SOURCE in keys and "content" in keys:
-            raise ValueError(f"a file in {name} has both content and a {SOURCE}; remove one of them")
-        if SOURCE in keys:
-            file["content"] = read_source(directory / os.path.expanduser(str(file.pop(keys[SOURCE]))))
-            characters += len(file["content"])
-        if characters > REQUEST.characters:
-            raise too_large(yaml_size.SUBJECT, "characters", REQUEST.characters)
+def read(name: str) -> dict[str, Any]:
+    """Return the content of a file without variables. A running console of release 0.4.0 calls this."""
+    return from_file(name).content
 
 
-def _files(entries: dict[str, Any], parent: str = "") -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield the entry of each configuration file, with the name of its property."""
-    for name, value in entries.items():
-        if parent == "parameters" and name.casefold() in FILE_LISTS:
-            files = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-            yield from ((name, file) for file in files if isinstance(file, dict))
-        elif isinstance(value, dict):
-            yield from _files(value, name.casefold())
+def _load(name: str, text: str, values: Mapping[str, str] | None, read_file: ReadFile) -> Document:
+    variables = Variables(values)
+    try:
+        content, locations = _parse(text, variables)
+        notes = resolve_sources(content, read_file, locations)
+        require_size(yaml_size.SUBJECT, content)
+        check_document(content)
+    except ClusterError as problem:
+        raise _unusable(name, problem.message) from problem
+    except ValueError as problem:
+        raise _unusable(name, f"{problem}.") from problem
+    return Document(content=content, notes=[*variables.notes(), *notes], locations=locations)
+
+
+def _unusable(name: str, problem: str) -> CommandFailed:
+    return CommandFailed(Win32.INVALID_DATA, f"{name} cannot be used: {problem}", "bad-document")
 
 
 def _content(path: Path) -> bytes:
@@ -172,6 +192,10 @@ def write(name: str, text: str) -> None:
 
 def parse_yaml(text: str) -> dict[str, Any]:
     """Parse a YAML document to a mapping. Raises ValueError."""
+    return _parse(text, Variables(None))[0]
+
+
+def _parse(text: str, variables: Variables) -> tuple[dict[str, Any], Locations]:
     # The text is a Markdown code block. Blank out its fence to keep the line numbers.
     if fenced := _FENCED.fullmatch(text):
         text = "\n" * text.count("\n", 0, fenced.start("yaml")) + fenced["yaml"]
@@ -184,50 +208,33 @@ def parse_yaml(text: str) -> dict[str, Any]:
         node = yaml.compose(text, Loader=_LOADER)
     except ClusterError as problem:
         raise ValueError(problem.message.removesuffix(".")) from None
-    except yaml.MarkedYAMLError as problem:
-        raise ValueError(_describe_error(problem, text.splitlines())) from None
-    except (yaml.YAMLError, RecursionError) as problem:
-        raise ValueError(" ".join(str(problem).split())[:200] or "it is nested too deeply") from None
+    except yaml.YAMLError as problem:
+        raise ValueError(describe_error(problem, text)) from None
+    except RecursionError:
+        raise ValueError("it is nested too deeply") from None
     if not isinstance(node, yaml.MappingNode):
         raise ValueError(
-            _odd_space(text.splitlines(), 0) or "it has no sections; 'cluster config export' shows the format"
+            odd_space(text.splitlines(), 0) or "it has no sections; 'cluster config export' shows the format"
         )
+    reader = _Reader(variables)
     try:
-        found = _Reader().value(node)
+        found = reader.value(node)
     except RecursionError:
         raise ValueError("it refers to itself, or is nested too deeply") from None
     assert isinstance(found, dict)
-    return {name: section for name, section in found.items() if not name.casefold().startswith(_IGNORED_PREFIX)}
-
-
-def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
-    """Return the line and the likely cause of a syntax error."""
-    mark = problem.problem_mark or problem.context_mark
-    line = mark.line if mark is not None else 0
-    first = max(0, line - 1)
-    around = lines[first : line + 1]
-    reason = problem.problem or problem.context or ""
-    if any("\t" in each[: len(each) - len(each.lstrip())] for each in around):
-        reason = "it is indented with a tab; YAML requires spaces"
-    elif odd := _odd_space(around, first):
-        return odd
-    elif any(re.search(r"[:-] +\*\s*(#.*)?$", each) for each in around):
-        reason = "YAML gives a bare * another meaning; write '*' with the quotes"
-    elif any(each.lstrip().startswith("```") for each in around):
-        reason = "this is the fence of a Markdown code block; keep only the lines inside the block"
-    elif "another document" in reason:
-        reason = "a second YAML document starts here; remove the '---' and merge the sections, or apply two files"
-    return f"line {line + 1}: {reason}"
-
-
-def _odd_space(lines: list[str], first: int) -> str:
-    """Return an error for the first line with a misplaced no-break space. ``first`` is the index of ``lines[0]``."""
-    found = next((number for number, line in enumerate(lines, start=first + 1) if _ODD_SPACE.search(line)), None)
-    return f"line {found}: {_NO_BREAK}" if found else ""
+    content = {name: section for name, section in found.items() if not name.casefold().startswith(_IGNORED_PREFIX)}
+    return content, Locations(node, reader.expanded_keys)
 
 
 class _Reader:
     """Converts YAML nodes to plain values."""
+
+    def __init__(self, variables: Variables) -> None:
+        self._variables = variables
+        self.expanded_keys: dict[str, str] = {}
+
+    def _text(self, node: yaml.ScalarNode) -> str:
+        return self._variables.expand(node.value, node.start_mark.line + 1, is_block=node.style == "|")
 
     def value(self, node: yaml.Node, *, literal: bool = False, of_objects: bool = False) -> Any:
         """Return a mapping, a list, a string, an integer or None.
@@ -249,12 +256,12 @@ class _Reader:
                 raise ValueError(f"line {line}: list items must be single values")
             return ["" if each is None else str(each) for each in items]
         assert isinstance(node, yaml.ScalarNode)
-        text = str(node.value)
-        if node.style in _QUOTED:
+        text = self._text(node)
+        if node.style in _QUOTED or text != node.value:
             return text
         # A no-break space after the colon makes YAML read a key and its value as one value. The export quotes real
         # values that look like this.
-        if odd := _odd_space([text], line - 1):
+        if odd := odd_space([text], line - 1):
             raise ValueError(odd)
         if literal and text:
             return text
@@ -263,8 +270,9 @@ class _Reader:
     def _entry(self, name: str, node: yaml.Node, *, literal: bool) -> Any:
         """Return the value of an entry in a mapping."""
         if not literal and isinstance(node, yaml.ScalarNode) and name.casefold() == _TIMEOUT.casefold():
+            text = self._text(node)
             try:
-                units.COMMON[name.casefold()].require_unit(node.value)
+                units.COMMON[name.casefold()].require_unit(text)
             except ValueError as error:
                 raise ValueError(f"line {node.start_mark.line + 1}: {name}: {error}") from None
         if literal or isinstance(node, yaml.ScalarNode):
@@ -272,7 +280,7 @@ class _Reader:
         is_flat = isinstance(node, yaml.SequenceNode) and all(isinstance(item, yaml.ScalarNode) for item in node.value)
         if is_flat and (_ARGUMENTS.fullmatch(name) or name.casefold() in VARIABLE_LISTS):
             return [item or "" for item in self.value(node, literal=True)]
-        is_named = name.casefold() in (*FILE_LISTS, *VARIABLE_LISTS)
+        is_named = name.casefold() in (*FILE_LISTS, *VARIABLE_LISTS, "checkheaders")
         is_ignored = name.casefold().startswith(_IGNORED_PREFIX)
         return self.value(node, literal=is_named or is_ignored, of_objects=name.casefold() in _OBJECT_LISTS)
 
@@ -284,16 +292,19 @@ class _Reader:
         for key, value in node.value:
             line = key.start_mark.line + 1
             if not isinstance(key, yaml.ScalarNode):
-                raise ValueError(f"line {line}: a name is expected before the colon")
+                raise ValueError(f"line {line}: a name is expected before the colon; quote a value that starts with {{")
             if key.value == "<<" and key.style not in _QUOTED:
                 merged += self._merged(value, line, literal=literal)
                 continue
-            if fold(key.value) in folded:
-                raise ValueError(f"line {line}: {key.value!r} appears twice")
-            if key.style not in _QUOTED and (odd := _odd_space([key.value], line - 1)):
+            name = self._text(key)
+            if name != key.value:
+                self.expanded_keys[key.value] = name
+            if fold(name) in folded:
+                raise ValueError(f"line {line}: {key.value!r} appears twice; remove or rename one of them")
+            if key.style not in _QUOTED and (odd := odd_space([key.value], line - 1)):
                 raise ValueError(odd)
-            folded.add(fold(key.value))
-            found[key.value] = self.value(value) if of_objects else self._entry(key.value, value, literal=literal)
+            folded.add(fold(name))
+            found[name] = self.value(value) if of_objects else self._entry(name, value, literal=literal)
         # The mapping's own entries win, and then those of the earlier source.
         for name, value in (entry for source in merged for entry in source.items()):
             if fold(name) not in folded:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
 from collections.abc import Iterator
 from contextvars import ContextVar
@@ -23,10 +24,15 @@ def for_remote_user() -> Iterator[None]:
         _is_remote.reset(token)
 
 
+def environment_variable(name: str) -> str | None:
+    """Return a variable of the user's environment. The user of a browser has none."""
+    return None if _is_remote.get() else os.environ.get(name)
+
+
 def read_source(path: Path) -> str:
     """Return a file that a document names. Raises ValueError."""
     if _is_remote.get():
-        raise ValueError("the console cannot read the source of a configuration file; give its content instead")
+        raise ValueError("the console cannot read a source; give the content instead, or use a terminal")
     return read_content(path)
 
 
@@ -43,5 +49,8 @@ def read_content(path: Path | None) -> str:
         raise ValueError(f"{name} is larger than {limit}; install it with the program")
     try:
         return content.decode()
-    except UnicodeDecodeError:
-        raise ValueError(f"{name} is not UTF-8 text; encode binary data first, as base64") from None
+    except UnicodeDecodeError as error:
+        line = content.count(b"\n", 0, error.start) + 1
+        raise ValueError(
+            f"{name} is not UTF-8 text in line {line}; save it as UTF-8, or binary data as base64"
+        ) from None

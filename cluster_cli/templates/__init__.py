@@ -29,7 +29,9 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
+from clussvc.model.user_input.programs import VARIABLE_LISTS
 from clussvc.packages.discovery import directory_of, manifests
+from cluster_cli.commands.secret_values import from_environment_file
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import CommandFailed, Session
 
@@ -434,7 +436,9 @@ def _address_values(name: str, text: str) -> dict[str, str]:
 def _optional_properties(resource: _Planned) -> Iterator[Assigned]:
     for name, pattern in resource.part.optional.items():
         text = _substituted(pattern, resource.known)
-        if "\n" in text:  # It was read from a file, with one item on each line.
+        if "\n" in text and name.casefold() in VARIABLE_LISTS:
+            yield from_environment_file(name, text)
+        elif "\n" in text:  # It was read from a file, with one item on each line.
             yield Assigned(name=name, text=text, parts=tuple(text.splitlines()))
         elif text:
             yield _assigned(name, text)

@@ -104,7 +104,7 @@ def _with_deploy_verb(words: Sequence[str]) -> tuple[str, ...]:
     verb, rest = words[0], words[1:]
     if verb not in verbs:
         pairs = itertools.pairwise(words)
-        values = (word for before, word in pairs if before not in ("--reason", "-f"))
+        values = (word for before, word in pairs if before not in ("--reason", "-f", "--var"))
         has_setting = any(re.match(r"(--secret-file=)?\w[\w./-]*=", word) for word in values)
         if not has_setting and rest and not rest[0].startswith("-") and closest_name(verb, verbs):
             return ("deploy", *words)  # The error for an unknown verb has the suggestion.

@@ -25,6 +25,7 @@ def cluster(tmp_path):
     [
         ("deploy a.yaml", "deploy apply a.yaml"),
         ("deploy -f a=b.yaml --reason x=y", "deploy apply a=b.yaml --reason x=y"),
+        ("deploy a.yaml --var A=1", "deploy apply a.yaml --var A=1"),
         ("deploy --dry-run -", "deploy apply --dry-run -"),
         ("deploy --min-healthy=1s App Environment.A=1", "deploy set --min-healthy=1s App Environment.A=1"),
         ("deploy App --secret-file Key=file", "deploy set App --secret-file Key=file"),
@@ -49,7 +50,15 @@ def test_a_deployment_warns_of_doubtful_values_and_does_not_number_its_changes(c
     ):
         (tmp_path / "bad.yaml").write_text(json.dumps(document))
         error = cluster("deploy", f"{tmp_path}/bad.yaml").stderr
-        assert problem in error and "This is change" not in error
+        assert problem in error and "bad.yaml, line 1: " in error and "This is change" not in error
+
+
+def test_a_file_takes_variables_in_both_syntaxes(cluster, tmp_path):
+    file = tmp_path / "web.yaml"
+    file.write_text(file.read_text().replace("/v1", "/v${RELEASE}"))
+    assert "/v1 -> /v1.10" in cluster("deploy", str(file), "--var", "RELEASE=1.10", "--dry-run").stdout
+    assert "/v1 -> /v2" in cluster("deploy", str(file), "/apply", "/var:RELEASE=2", "/whatif").stdout
+    assert "add --var RELEASE=VALUE" in cluster("deploy", str(file), "--dry-run").stderr
 
 
 def test_deploy_fail_and_roll_back(cluster, tmp_path):

@@ -28,7 +28,7 @@ from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.messages import Message, without_outcome
+from clussvc.model.messages import Message, joined, without_outcome
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
@@ -149,8 +149,10 @@ def _objection(
     info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
     if not config.types:
         return None, {}  # Functional level 0: every node validates as release 0.1.0 did.
-    if info is None or check_private(config, info, resource.private):
-        return None, {}  # The values are incomplete, or ``apply`` will refuse them with a better message.
+    if info is None:
+        return None, {}
+    if check_private(config, info, resource.private):
+        return _narrower_refusal(info, resource, names), {}  # The values are incomplete, or ``apply`` will refuse them.
     try:
         problems = access.value_problems(info.name, complete_private(info, resource.private))
     except ClusterError as error:
@@ -159,10 +161,23 @@ def _objection(
     problems, remarks = split_remarks(problems or _server_problems(access, config, resource, names, outcome))
     if not problems:
         return None, remarks
-    named = ", ".join(_wrong_names(info, names, problems))[:255]
+    wrong = tuple(_wrong_names(info, names, problems))
+    named = ", ".join(wrong)[:255]
     reason = "; ".join(problem.removeprefix(f"{named}: ") for problem in problems)
     stored = access.config().resources.get(resource.id)
-    return bad_property(owner, named, reason + _quoting_hint(info, resource, stored, names)), remarks
+    advice = _quoting_hint(info, resource, stored, wrong)
+    if advice:
+        reason = Message("{reason}{shell_advice}", reason=reason, shell_advice=advice)
+    return bad_property(owner, named, reason), remarks
+
+
+def _narrower_refusal(info: TypeDeclaration, resource: Resource, names: Sequence[str]) -> Report | None:
+    """Refuse the values that break the declaration, if ``apply`` would name correct properties with them."""
+    given = {name: resource.private[name] for name in names if name in resource.private}
+    wrong = {name: value for name, value in given.items() if check_kinds(info, {name: value})}
+    if not 0 < len(wrong) < len(names):
+        return None
+    return bad_property(f"resource {resource.name!r}", ", ".join(wrong)[:255], joined(check_kinds(info, wrong)))
 
 
 def _wrong_names(info: TypeDeclaration, names: Sequence[str], problems: Sequence[str]) -> Sequence[str]:

@@ -54,7 +54,7 @@ def with_defaults(document: Plain, config: Config) -> Plain:
     if meaning == "unchanged":
         return rest
     if meaning != "default":
-        raise BadDocument(f"{OMITTED!r} must be 'default' or 'unchanged'")
+        raise BadDocument(f"{OMITTED!r} must be 'default' or 'unchanged'", OMITTED)
     defaults = {kind: _defaults(kind, config.level) for kind in PROPERTIES}
     defaults["group"][RESOURCES] = {}
 

@@ -17,6 +17,7 @@ from clussvc.global_update.object_values import (
     PREFERRED_OWNERS,
     PRIVATE,
 )
+from clussvc.model.user_input.spelling import closest_name
 
 Plain = dict[str, Any]
 
@@ -59,7 +60,13 @@ _KEYWORDS: Final = (
 
 
 class BadDocument(Exception):
-    """The document is invalid; the message gives the location and the reason."""
+    """The document is invalid; the message gives the location and the reason.
+
+    Further arguments are keys that lead to the entry, and may skip levels. A client finds its line by them.
+    """
+
+    def __str__(self) -> str:
+        return str(self.args[0])
 
 
 def checked(document: Plain) -> Plain:
@@ -68,28 +75,32 @@ def checked(document: Plain) -> Plain:
     sections = {name: value for name, value in document.items() if not name.casefold().startswith(_IGNORED_PREFIX)}
     found = _with_canonical_keys(sections, known)
     if "services" in found:
-        raise BadDocument(_COMPOSE_FILE)
+        raise BadDocument(_COMPOSE_FILE, "services")
     for section, objects in found.items():
         if section not in known:
-            raise BadDocument(f"it has an unknown section {section!r}; the sections are: {', '.join(known)}")
+            closest = closest_name(section, known)
+            hint = f" (you may mean {closest})" if closest else ""
+            raise BadDocument(
+                f"it has an unknown section {section!r}{hint}; the sections are: {', '.join(known)}", section
+            )
         if objects is not None and not isinstance(objects, dict):
-            raise BadDocument(f"the section {section!r} must list objects, one per line, each name followed by a colon")
+            raise BadDocument(
+                f"the section {section!r} must list objects, one per line, each name followed by a colon", section
+            )
         if section == CLUSTER:
             found[section] = _with_canonical_keys(objects or {}, _KEYWORDS)
         else:
-            found[section] = {
-                name: _checked_object(f"{section}: {name}", entry) for name, entry in (objects or {}).items()
-            }
+            found[section] = {name: _checked_object((section, name), entry) for name, entry in (objects or {}).items()}
     for name, group in found.get("groups", {}).items():
         if RESOURCES in group:
-            check_object(f"groups: {name}: {RESOURCES}", group[RESOURCES])
+            check_object(("groups", name, RESOURCES), group[RESOURCES])
             members = (group[RESOURCES] or {}).items()
-            group[RESOURCES] = {each: _checked_object(f"groups: {name}: {each}", entry) for each, entry in members}
+            group[RESOURCES] = {each: _checked_object(("groups", name, each), entry) for each, entry in members}
     return found
 
 
-def _checked_object(where: str, entry: Any) -> Plain:
-    check_object(where, entry)
+def _checked_object(keys: tuple[str, ...], entry: Any) -> Plain:
+    check_object(keys, entry)
     return _with_canonical_keys(entry or {}, _KEYWORDS)
 
 
@@ -98,10 +109,10 @@ def _with_canonical_keys(entry: Plain, keywords: Iterable[str]) -> Plain:
     return {usual.get(name.casefold(), name): value for name, value in entry.items()}
 
 
-def check_object(where: str, entry: object) -> None:
+def check_object(keys: tuple[str, ...], entry: object) -> None:
     """Raise BadDocument unless the entry is a mapping or empty."""
     if entry is not None and not isinstance(entry, dict):
-        raise BadDocument(f"{where} {NOT_LINES}")
+        raise BadDocument(f"{': '.join(keys)} {NOT_LINES}", *keys)
 
 
 def resource_entries(groups: Plain) -> Iterator[tuple[str, Plain]]:

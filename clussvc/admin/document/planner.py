@@ -29,6 +29,7 @@ from clussvc.admin.document.layout import (
     checked,
     missing_secrets,
 )
+from clussvc.admin.document.mistyped_keys import check_keywords, check_placement
 from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
 from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.api.requests import Change
@@ -70,7 +71,9 @@ def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[t
     ``gone`` has the kinds and names of further objects to delete. Raises BadDocument if the document is malformed.
     Values are validated later, by the changes themselves.
     """
-    return [*_Planner(config, checked(document), prune=prune, gone={*gone}).changes()]
+    document = checked(document)
+    check_keywords(document.get("groups", {}))
+    return [*_Planner(config, document, prune=prune, gone={*gone}).changes()]
 
 
 class _Planner:
@@ -144,7 +147,9 @@ class _Planner:
             if item is None:
                 raise BadDocument(
                     f"there is no {name!r} among the {section}, and a document cannot create one; remove it from the "
-                    "file"
+                    "file",
+                    section,
+                    name,
                 )
             if isinstance(item, Node):
                 yield from self._attributes(item, entry.get(ATTRIBUTES) or {})
@@ -152,12 +157,12 @@ class _Planner:
             yield from self._values(SECTIONS[section], (name,), item, entry)
 
     def _attributes(self, node: Node, entry: Plain) -> Iterator[Change]:
-        where = f"nodes: {node.name}: {ATTRIBUTES}"
-        check_object(where, entry)
+        keys = ("nodes", node.name, ATTRIBUTES)
+        check_object(keys, entry)
         wanted: Plain = dict.fromkeys(configured_attributes(node) if self._prune else ())
         for name, value in entry.items():
             if type(value) not in (str, int, type(None)):
-                raise BadDocument(f"{where}: {name} must be a text; put its value in quotes")
+                raise BadDocument(f"{': '.join(keys)}: {name} must be a text; put its value in quotes", *keys, name)
             wanted[str(name)] = None if value is None else str(value)
         if changed := {name: value for name, value in wanted.items() if node.attributes.get(name) != value}:
             yield api.node.set_attributes(node.name, changed)
@@ -208,7 +213,7 @@ class _Planner:
             "Group", (name,), group, _without(entry, RESOURCES, PREFERRED_OWNERS, WISH, *REFERENCE_PROPERTIES)
         )
         if PREFERRED_OWNERS in entry:
-            wanted = self._nodes(f"group {name}", entry[PREFERRED_OWNERS])
+            wanted = self._nodes("group", name, entry[PREFERRED_OWNERS])
             if wanted != group.preferred_owners:
                 yield api.group.set_owners(name, [*map(self._config.node_name, wanted)])
 
@@ -217,7 +222,9 @@ class _Planner:
         present = references_of(self._config.group_named(name))
         given = [key for key in REFERENCE_PROPERTIES if key in entry]
         if nested := next((key for key in given if isinstance(entry[key], dict)), None):
-            raise BadDocument(f"{nested} of group {name!r} has nested entries where names of groups are expected")
+            raise BadDocument(
+                f"{nested} of group {name!r} has nested entries where names of groups are expected", name, nested
+            )
         return present, {**present, **{key: _listed(entry[key], self._is_group) for key in given}}
 
     def _is_group(self, name: str) -> bool:
@@ -235,7 +242,9 @@ class _Planner:
                 yield from reference_changes(name, old, new)
             elif lost := [(kind, each) for kind, names in old.items() for each in names if each.casefold() in deleted]:
                 kind, provider = lost[0]
-                raise BadDocument(f"group {provider!r} would be deleted, but is in {kind} of {name!r}; remove it there")
+                raise BadDocument(
+                    f"group {provider!r} would be deleted, but is in {kind} of {name!r}; remove it there", name, kind
+                )
 
     def _disabled(self, members: Sequence[tuple[str, str, Plain]]) -> set[str]:
         """Return the case-folded names of the resources that the document disables, and of their dependents.
@@ -260,7 +269,9 @@ class _Planner:
         own = _without(entry, TYPE, SEPARATE, DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, FILES, KEYS, WISH)
         if resource is None:
             if not entry.get(TYPE):
-                raise BadDocument(f"the new resource {name!r} has no {TYPE}")
+                raise BadDocument(
+                    f"the new resource {name!r} has no {TYPE}; add one of 'cluster type list'", RESOURCES, name
+                )
             blank = Resource(id=ResourceId(""), name=name, type=self._type(entry[TYPE]), group=GroupId(""))
             common, private = self._split(blank, own)
             separate = str(entry.get(SEPARATE) or 0).casefold() not in ("0", "no", "false", "off")
@@ -270,7 +281,7 @@ class _Planner:
             return
         if entry.get(TYPE) and self._type(entry[TYPE]).casefold() != resource.type.casefold():
             reason = f"is of type {display_name(resource.type)}; delete it before creating it as {entry[TYPE]}"
-            raise BadDocument(f"resource {name!r} {reason}")
+            raise BadDocument(f"resource {name!r} {reason}", RESOURCES, name, TYPE)
         current_group = self._config.groups[resource.group].name
         if current_group.casefold() != group.casefold():
             yield api.resource.move(name, group)
@@ -312,7 +323,7 @@ class _Planner:
         nodes = {*self._config.nodes}
         now = nodes if present is None else {*present}
         every = entry in (EVERY_NODE, [EVERY_NODE], None)
-        wanted = nodes if every else {*self._nodes(f"resource {name}", entry)}
+        wanted = nodes if every else {*self._nodes("resource", name, entry)}
         if wanted == nodes and every != (present is None) and self._config.level >= 2:
             yield api.resource.set_all_owners(name, not every)
             return
@@ -326,7 +337,7 @@ class _Planner:
                 yield from self._values("Fence", (name,), device, _without(entry, NODE, AGENT))
                 continue
             if not entry.get(NODE) or not entry.get(AGENT):
-                raise BadDocument(f"the new fence device {name!r} needs a {NODE} and an {AGENT}")
+                raise BadDocument(f"the new fence device {name!r} needs a {NODE} and an {AGENT}", "fence devices", name)
             blank = FenceDevice(id=FenceDeviceId(""), name=name, node=NodeId(0), agent=str(entry[AGENT]))
             given = [_present(one.values()) for one in self._split(blank, _without(entry, NODE, AGENT))]
             yield api.fence.create(name, str(entry[NODE]), str(entry[AGENT]), *given)
@@ -338,12 +349,15 @@ class _Planner:
             blank = _new_group(self._config, name)
             yield from self._values(object_, (name,), item or blank, {WISH: entry[WISH]}, whole=False)
 
-    def _nodes(self, owner: str, entry: object) -> tuple[NodeId, ...]:
+    def _nodes(self, kind: str, owner: str, entry: object) -> tuple[NodeId, ...]:
         found = [(name, self._config.node_named(name)) for name in _listed(entry)]
         for name, node in found:
             if node is None:
                 known = ", ".join(each.name for each in self._config.nodes.values())
-                raise BadDocument(f"{owner} refers to the unknown node {name!r}; the nodes are: {known}")
+                key = PREFERRED_OWNERS if kind == "group" else POSSIBLE_OWNERS
+                raise BadDocument(
+                    f"{kind} {owner} refers to the unknown node {name!r}; the nodes are: {known}", owner, key
+                )
         return tuple(node.id for _, node in found if node is not None)
 
     # --- values -------------------------------------------------------------------------------------------------------
@@ -369,10 +383,15 @@ class _Planner:
         """Return the common and the private properties that have to change."""
         private = entry.get(PARAMETERS) or {}
         if not isinstance(private, dict):
-            raise BadDocument(f"{PARAMETERS} of {item.name!r} {NOT_LINES}")
+            raise BadDocument(f"{PARAMETERS} of {item.name!r} {NOT_LINES}", item.name, PARAMETERS)
         if joined := next((name for name, value in private.items() if value is None and ":" in name), None):
-            raise BadDocument(f"{PARAMETERS} of {item.name!r} needs a space after the colon of {joined.split(':')[0]}")
+            raise BadDocument(
+                f"{PARAMETERS} of {item.name!r} needs a space after the colon of {joined.split(':')[0]}",
+                item.name,
+                PARAMETERS,
+            )
         if isinstance(item, Resource) and (info := find_type(self._config, item.type)):
+            check_placement(item.name, info, private)
             _check_mappings(item.name, info, _without(entry, PARAMETERS), private)
         shown = item.effective if isinstance(item, RegisteredType) else item
         given = {name: _assigned(name, value) for name, value in _without(entry, PARAMETERS, LEFT_OUT).items()}
@@ -413,9 +432,11 @@ def _check_mappings(resource: str, info: TypeDeclaration, common: Plain, private
         if not isinstance(value, dict) or name.casefold() in AMOUNTS or find_property("resource", name):
             continue
         if info.property_named(name):
-            raise BadDocument(f"{name} of resource {resource!r} is a private property; put it under {PARAMETERS}")
+            raise BadDocument(
+                f"{name} of resource {resource!r} is a private property; put it under {PARAMETERS}", resource, name
+            )
         hint = hint_for(name, [PARAMETERS, *declared]) or f"private properties go under {PARAMETERS}"
-        raise BadDocument(f"resource {resource!r} has the unknown key {name}; {hint}")
+        raise BadDocument(f"resource {resource!r} has the unknown key {name}; {hint}", resource, name)
     for name, value in private.items():
         if not isinstance(value, dict):
             continue
@@ -424,7 +445,7 @@ def _check_mappings(resource: str, info: TypeDeclaration, common: Plain, private
         except ValueError as error:
             hint = "" if info.property_named(name) else hint_for(name, declared)
             problem = f"{name} is not a property of its type; {hint}" if hint else error
-            raise BadDocument(f"resource {resource!r}: {problem}") from error
+            raise BadDocument(f"resource {resource!r}: {problem}", resource, PARAMETERS, name) from error
 
 
 def _property_batches(item: ConfigObject, wanted: Mapping[str, Assigned | None]) -> list[list[str]]:

@@ -138,9 +138,11 @@ def _common(definition: PropertyDef) -> Plain:
 
 def _private(info: TypeDeclaration, known: PropertyInfo) -> Plain:
     quantity = units.Quantity(info.unit_of(known))
-    value: Plain = _LIST
-    if known.name.casefold() in VARIABLE_LISTS:
-        value = {"anyOf": [_LIST, _mapping({}, others=_TEXT)]}
+    source = _mapping({"source": _TEXT})
+    value: Plain = {"anyOf": [_LIST, source]} if known.secret else _LIST
+    if known.name.casefold() in (*VARIABLE_LISTS, "checkheaders"):
+        named = _mapping({}, others={"anyOf": [_TEXT, source]})
+        value = {"anyOf": [_LIST, named, {"type": "array", "items": {"anyOf": [_TEXT, named]}}]}
     if known.name.casefold() in FILE_LISTS:
         keys = dict.fromkeys(("content", "source", "owner", "group", "mode"), _TEXT)
         listed = {"type": "array", "items": {"anyOf": [_TEXT, _mapping({"path": _TEXT, **keys})]}}

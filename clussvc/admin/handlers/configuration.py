@@ -210,7 +210,9 @@ class ConfigurationHandler(Handler):
                 return changes, [*notes, *document_notes(self.config, groups)][:20]
             return self._changes_to_event(cursor)
         except BadDocument as problem:
-            raise BadArgument("The document cannot be applied: {problem}.", problem=problem) from problem
+            raise BadArgument(
+                "The document cannot be applied: {problem}.", problem=problem, keys=problem.args[1:]
+            ) from problem
         except HistoryIncomplete as problem:
             raise BadArgument(
                 "The configuration at event {cursor} cannot be restored: {problem}. {remedy}.",

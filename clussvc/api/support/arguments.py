@@ -59,10 +59,25 @@ def _named_items(name: str, value: dict[object, object] | list[object] | tuple[o
     return [f"{key}={'' if text is None else text}" for key, text in texts.items()]
 
 
+def _header_items(value: object) -> list[object]:
+    """Return HTTP headers as texts. Without quotes, YAML reads ``Name: value`` as a mapping. Raises ValueError."""
+    items: list[object] = []
+    for item in value if isinstance(value, list) else [value]:
+        if not isinstance(item, dict):
+            items.append(item)
+        elif all(isinstance(text, str | int) for text in item.values()):
+            items += [f"{name}: {text}" for name, text in item.items()]
+        else:
+            raise ValueError("CheckHeaders must have one 'Name: value' for each header; quote other values")
+    return items
+
+
 def from_document(name: str, value: object, *, private: bool) -> Assigned:
     """Return the assignment of a value in YAML or JSON. Raises ValueError, whose message does not quote the value."""
     if private and isinstance(value, dict | list | tuple) and name.casefold() in (*VARIABLE_LISTS, *FILE_LISTS):
         value = _named_items(name, value)
+    if private and isinstance(value, dict | list) and name.casefold() == "checkheaders":
+        value = _header_items(value)
     if isinstance(value, dict):
         if private or name.casefold() not in AMOUNTS:
             raise ValueError(f"{name} has nested entries where a single value is expected")

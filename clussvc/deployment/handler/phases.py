@@ -196,7 +196,7 @@ def _as_refusal() -> Iterator[None]:
     try:
         yield
     except BadDocument as problem:
-        raise BadArgument("This cannot be deployed: {problem}.", problem=problem) from problem
+        raise BadArgument("This cannot be deployed: {problem}.", problem=problem, keys=problem.args[1:]) from problem
     except ClusterError as error:
         if error.code != "too-large":
             raise

@@ -21,6 +21,8 @@ _EQUIVALENTS: Final = {
     "OpenFilesLimit": "ulimits limitnofile",
     "ReadinessCheck": "readinessprobe",
     "LivenessCheck": "livenessprobe",
+    "CheckHeaders": "headers httpheaders",
+    "CheckStatus": "expectstatus expectedstatus",
     "ConfigFiles": "configs",
     "SecretConfigFiles": "secrets",
     "PrivilegedPorts": "capadd ambientcapabilities",
@@ -28,7 +30,9 @@ _EQUIVALENTS: Final = {
 """Our properties, each with its names elsewhere: in lower case, and without ``_`` and ``-``."""
 
 _ADVICE: Final = {
-    "use Environment, or --secret-file SecretEnvironment=FILE in a command": "envfile environmentfile",
+    "use 'SecretEnvironment: [source: FILE]', or --secret-file SecretEnvironment=FILE in a command": (
+        "envfile environmentfile secretenvironmentfile"
+    ),
     "use ReadinessCheck and LivenessCheck": "healthcheck",
     "leave it out, because a program that exits is restarted by default": "restart restartsec restartpolicy",
     "use Dependencies, outside Parameters": "dependson after requires wants",
@@ -48,5 +52,5 @@ def hint_for(name: str, declared: Collection[str]) -> str:
     for advice, keys in _ADVICE.items():
         if LIVENESS_CHECK in declared and key in keys.split():
             return advice
-    closest = closest_name(key, declared)
+    closest = closest_name(key, declared, short=True)
     return f"you may mean {closest}" if closest else ""

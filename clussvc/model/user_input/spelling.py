@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 
-def closest_name(typed: str, known: Iterable[str]) -> str | None:
+def closest_name(typed: str, known: Iterable[str], *, short: bool = False) -> str | None:
     """Return the known name that differs from ``typed`` by a typing error, ignoring case, or None.
 
     Names of ten or more characters may be two edits away, and those of five or more one. Shorter names are too close to
-    other valid words, so only swapped letters count for them.
+    other valid words, so only swapped letters count for them, unless ``short`` is set.
     """
     folded, found = typed.casefold(), []
     for name in known:
         allowed = 2 if len(name) >= 10 else 1
-        if abs(len(name) - len(folded)) > allowed or (len(name) < 5 and sorted(folded) != sorted(name.casefold())):
+        if abs(len(name) - len(folded)) > allowed:
+            continue
+        if len(name) < 5 and not short and sorted(folded) != sorted(name.casefold()):
             continue
         if (distance := _distance(folded, name.casefold())) <= allowed:
             found.append((distance, name))

@@ -29,7 +29,7 @@ FAULT_LENGTH_MAX: Final = 500
 BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "BGP Route": ("network.bgp.route:BgpRoute", 1),
     "BGP Speaker": ("network.bgp.speaker:BgpSpeaker", 1),
-    "Container": ("container.container:Container", 4),
+    "Container": ("container.container:Container", 5),
     "DHCP Service": ("network.dhcp_service:DHCPService", 2),
     "Distributed Transaction Coordinator": (
         "transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator",
@@ -37,10 +37,10 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     ),
     "File Server": ("shares.file_server:FileServer", 2),
     "File Share": ("shares.file_share:FileShare", 2),
-    "Generic Application": ("application.generic_application:GenericApplication", 5),
+    "Generic Application": ("application.generic_application:GenericApplication", 6),
     "Generic Script": ("script.generic_script:GenericScript", 2),
     "Generic Service": ("service.generic_service:GenericService", 2),
-    "Health Check": ("health.health_check:HealthCheck", 2),
+    "Health Check": ("health.health_check:HealthCheck", 3),
     "IP Address": ("network.ip_address:IPAddress", 2),
     "IPv6 Address": ("network.ipv6_address:IPv6Address", 2),
     "Kernel NFS Share": ("shares.kernel_nfs_share:KernelNFSShare", 3),

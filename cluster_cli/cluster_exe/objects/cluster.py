@@ -258,6 +258,10 @@ CLUSTER = ObjectSpec(
         modifier("/prune", "With /apply: delete objects that are not in the file.").of(
             "apply", "restore", harmless=True
         ),
+        modifier("/var:NAME=VALUE", "With /apply: replace ${NAME} in the file; separate several by commas.").of(
+            "apply"
+        ),
+        modifier("/varfile:FILE", "With /apply: an environment file with such variables.").of("apply"),
         modifier("/yes", "Do not ask for confirmation.").of(
             "apply", "restore", "undo", "shutdown", "rebalance", "upgrade", "quorumresource", harmless=True
         ),

@@ -13,7 +13,7 @@ from clussvc.api.requests import Change, Start
 from clussvc.compat.win32 import Win32
 from clussvc.operations import waits
 from cluster_cli import commands
-from cluster_cli.commands import common, properties
+from cluster_cli.commands import common, properties, yaml_file
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import FILE, GROUP, NODE, TIME, Word
 from cluster_cli.inputs import history_time
@@ -78,17 +78,16 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
 @change("config apply")
 @argument("file", FILE)
 @_PRUNE
-def apply(session: Session, file: str, prune: bool) -> Screen:
+@yaml_file.VARIABLES
+def apply(session: Session, file: str, prune: bool, var: Sequence[str], var_file: str | None) -> Screen:
     """Make the configuration match an exported file.
 
     The FILE - is standard input. --dry-run shows the difference. With --wait or --timeout, it fails unless the groups
     in which it starts resources come online.
     """
-    from cluster_cli.inputs import documents
-
-    document = documents.read(file)
-    session.busy("Applying the configuration...")
-    return apply_document(session, document, prune)
+    with yaml_file.opened(session, file, var, var_file) as document:
+        session.busy("Applying the configuration...")
+        return apply_document(session, document, prune)
 
 
 @change("config import-from")  # "cluster config import" already addresses a cluster called config.

@@ -24,7 +24,8 @@ from clussvc.resources.sdk.output_tail import with_output
 from clussvc.resources.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.check import Check, Values
-from clussvc.resources.types.health.remote import HttpCheck, TcpCheck
+from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of
+from clussvc.resources.types.health.remote import HttpCheck, TcpCheck, parse_statuses
 
 INTERVAL_MS: Final = 2_000
 TIMEOUT_MS: Final = 3_000
@@ -37,17 +38,18 @@ REPORT_EVERY_S: Final = 0.5
 REWORD_AFTER_S: Final = 5.0
 """Each new description of the wait becomes an entry in the replicated log."""
 
+STATUSES: Final = "200-399"
+REDIRECTS: Final = (301, 302, 303, 307, 308)
 ALIVE_STATUSES: Final = (401, 403, 429)
 ALIVE_EXITS: Final = (os.EX_TEMPFAIL, os.EX_NOPERM)
 """Answers of a program that is busy or refuses the check. A restart would not help it."""
 _LOOPBACK: Final = re.compile(r"localhost|127(\.\d+){3}|0\.0\.0\.0|::1?")
 _REFUSED_WARNING: Final = "liveness-refused"
 _HTTP_OPTIONS: Final[Values] = {
-    "ExpectStatus": "200-399",
     "ExpectText": "",
     "HostName": "",
     "CaFile": "",
-    "VerifyCertificate": 0,  # A certificate rarely names the local address, and the check sends nothing secret.
+    "VerifyCertificate": 0,  # A certificate rarely names the local address.
 }
 
 RunCommand = Callable[[Sequence[str], int], Finished]
@@ -82,12 +84,21 @@ def parse_check(values: Values, name: str) -> Check | None:
     given = {"Target": target, "Timeout": values.get("CheckTimeout", TIMEOUT_MS)}
     try:
         if target.lower().startswith(("http://", "https://")):
+            given["ExpectStatus"] = values.get("CheckStatus") or STATUSES
+            given[CHECK_HEADERS.name] = values.get(CHECK_HEADERS.name, ())
             return HttpCheck({**given, **_HTTP_OPTIONS})
         if target.lower().startswith("tcp://"):
             return TcpCheck({**given, "Target": target[len("tcp://") :].removeprefix(":").removesuffix("/")})
         return _ProgramCommand(given) if target else None
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None
+
+
+def check_http_options(values: Values) -> None:
+    """Raise ValueError if CheckHeaders or CheckStatus is malformed."""
+    headers_of(values)
+    if not parse_statuses(str(values.get("CheckStatus") or STATUSES)):
+        raise ValueError(f"CheckStatus is {values['CheckStatus']!r}; give HTTP statuses such as 200 or 200-299,401")
 
 
 def check_commands(values: Values) -> list[list[str]]:
@@ -198,6 +209,8 @@ class ProgramChecks:
             return min(max((time.monotonic() - began_s) / 20, shortest_s), longest_s)
 
         def judge(failure: str) -> str:
+            if failure and isinstance(check, HttpCheck) and check.status == 400 and "Host" not in headers_of(values):
+                failure += "; it may need a Host in CheckHeaders"
             return self._without_refusal(check, failure) if name == LIVENESS_CHECK else failure
 
         for failure in self._attempts.repeat(check, self._stopping, interval_s, judge):
@@ -206,6 +219,7 @@ class ProgramChecks:
             if not failure:
                 failures = 0
                 report("")
+                self._report_redirect(name, check, values)
                 passed.set()
                 continue
             self._last_failures[name] = failure
@@ -219,6 +233,16 @@ class ProgramChecks:
             return ""
         self._resource.clear_warning(_REFUSED_WARNING)
         return failure
+
+    def _report_redirect(self, name: str, check: Check, values: Values) -> None:
+        """Warn of a check that passes by a redirect, which a framework can send without loading the application."""
+        if not isinstance(check, HttpCheck) or values.get("CheckStatus"):
+            return
+        text = (
+            f"its {name} passes only by a redirect (HTTP {check.status}), which a broken release may send too. "
+            f"Change the URL, set CheckHeaders such as 'X-Forwarded-Proto: https', or set CheckStatus={check.status}"
+        )
+        update_warning(self._resource, f"redirect {name}", text if check.status in REDIRECTS else "")
 
     def _report_readiness(self, failure: str) -> None:
         update_warning(self._resource, NOT_READY, failure and f"it is not ready: {failure}")

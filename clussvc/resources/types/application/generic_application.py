@@ -61,7 +61,7 @@ class GenericApplication(ResourceType):
             ),
             *settings.SHARED_PROPERTIES,
         ),
-        version=5,
+        version=6,
         capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True

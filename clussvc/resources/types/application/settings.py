@@ -25,6 +25,7 @@ from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.application import checks
 from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.base import Resource, values_of
+from clussvc.resources.types.health.http_headers import CHECK_HEADERS
 
 Values = Mapping[str, PropertyValue]
 
@@ -71,6 +72,13 @@ SHARED_PROPERTIES: Final = (
         HOUR_MS,
         f"Milliseconds after which an attempt fails. If unset: {checks.TIMEOUT_MS}.",
         unit="ms",
+    ),
+    CHECK_HEADERS,
+    PropertyInfo(
+        name="CheckStatus",
+        kind="S",
+        doc=f"The statuses that pass an HTTP check, such as 200,204. If unset: {checks.STATUSES}.",
+        level=4,
     ),
     _number("CheckFailures", 1, 1_000, f"Consecutive failed attempts that fail a check. If unset: {checks.FAILURES}."),
     _number(
@@ -168,6 +176,7 @@ def problems_in(values: Values) -> Iterator[str]:
         lambda: cpu_percent(values),
         lambda: checks.parse_check(values, READINESS_CHECK),
         lambda: checks.parse_check(values, LIVENESS_CHECK),
+        lambda: checks.check_http_options(values),
         lambda: _check_files(values),
     ):
         try:

@@ -121,7 +121,7 @@ class Container(ServerType):
             *settings.SHARED_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=4,
+        version=5,
     )
     processes_only = True
     programs: ClassVar[Mapping[str, str]] = {"podman": "podman"}

@@ -26,6 +26,7 @@ from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.bgp import BgpCheck
 from clussvc.resources.types.health.check import Check, Values
+from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of
 from clussvc.resources.types.health.local import CommandCheck, LinkCheck, ProcessCheck, UnitCheck
 from clussvc.resources.types.health.remote import HttpCheck, PingCheck, TcpCheck, is_host, parse_statuses
 
@@ -101,8 +102,9 @@ class HealthCheck(ResourceType):
             _text("HostName", "", "For http: the name for the Host header and the certificate; empty: the URL's."),
             _text("CaFile", "", "For http: a PEM file with the trusted certificates; empty: the system's."),
             _number("VerifyCertificate", 1, 0, 1, "For http: 0 accepts any certificate."),
+            CHECK_HEADERS,
         ),
-        version=2,
+        version=3,
         capabilities=(Capability.CHECK, Capability.QUICK_RELEASE),
         reloadable=True,
     )
@@ -128,12 +130,16 @@ class HealthCheck(ResourceType):
             f"{option} applies only to Kind={name}; reset it to its default"
             for name, other in KINDS.items()
             for option in other.options
-            if other is not kind and values[option] != defaults[option]
+            if other is not kind and values.get(option, ()) != defaults.get(option, ())
         ]
         try:
             kind(values)
         except ValueError as error:
             problems.append(f"Target does not suit Kind={values['Kind']}: {error}")
+        try:
+            headers_of(values)
+        except ValueError as error:
+            problems.append(str(error))
         if not parse_statuses(str(values["ExpectStatus"])):
             problems.append(f"ExpectStatus is {values['ExpectStatus']!r}; give HTTP statuses such as 200-299,401")
         if values["HostName"] and not is_host(str(values["HostName"])):

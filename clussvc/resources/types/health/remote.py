@@ -17,6 +17,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.failures import NO_RESPONSE
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.health.check import Check, Values
+from clussvc.resources.types.health.http_headers import headers_of, server_name
 from clussvc.resources.types.needs import missing
 
 if TYPE_CHECKING:
@@ -96,7 +97,7 @@ class TcpCheck(Check):
 class HttpCheck(TcpCheck):
     """Passes if a GET request has the expected response. It uses no proxy and follows no redirect."""
 
-    options = ("ExpectStatus", "ExpectText", "HostName", "CaFile", "VerifyCertificate")
+    options = ("ExpectStatus", "ExpectText", "HostName", "CaFile", "VerifyCertificate", "CheckHeaders")
     status = 0
     """The HTTP status of the last attempt; 0 if it had none."""
 
@@ -137,13 +138,15 @@ class HttpCheck(TcpCheck):
 
         url, name, text = self._url, str(self.values["HostName"]), str(self.values["ExpectText"])
         path = (url.path or "/") + (f"?{url.query}" if url.query else "")
+        headers = {"Host": name or url.netloc, "Connection": "close", **headers_of(self.values)}
+        tls_name = name or server_name(headers["Host"]) or self.host
         with contextlib.closing(http.client.HTTPConnection(self.host, self.port)) as client:
             # TLS takes over the socket that it wraps, and the original must remain for the shutdown at the timeout.
             client.sock = connected.dup()
             if url.scheme == "https":
-                client.sock = self._tls.wrap_socket(client.sock, server_hostname=name or self.host)
+                client.sock = self._tls.wrap_socket(client.sock, server_hostname=tls_name)
             try:
-                client.request("GET", path, headers={"Host": name or url.netloc, "Connection": "close"})
+                client.request("GET", path, headers=headers)
                 with client.getresponse() as response:
                     self.status = response.status
                     if response.status not in parse_statuses(str(self.values["ExpectStatus"])):

@@ -40,7 +40,8 @@ SERVER = """
 import http.server, os, pathlib, sys
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        self.send_response(int(pathlib.Path("status").read_text()))
+        is_proxied = (self.headers.get_all("Host"), self.headers["X-Forwarded-Proto"]) == (["shop.test"], "https")
+        self.send_response(204 if is_proxied else int(pathlib.Path("status").read_text()))
         self.end_headers()
 pathlib.Path("pid").write_text(str(os.getpid()))
 http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
@@ -217,6 +218,29 @@ def test_readiness_delays_online_and_later_only_warns(driver, tmp_path, server):
     (tmp_path / "status").write_text("200")
     wait_until(lambda: not warning(driver, NOT_READY), "it is ready again")
     assert FAILED not in [report.state for report in driver.received(ResourceReported)]
+
+
+def test_a_check_that_passes_by_a_redirect_warns_until_it_reaches_the_program(driver, tmp_path, server):
+    (tmp_path / "status").write_text("301")
+    assert ONLINE is driver.online(server("ReadinessCheck")).state
+    assert "only by a redirect (HTTP 301)" in warning(driver, "redirect ReadinessCheck")
+    (tmp_path / "status").write_text("200")
+    wait_until(lambda: not warning(driver, "redirect ReadinessCheck"), "the warning ends")
+    (tmp_path / "status").write_text("400")
+    wait_until(lambda: "a Host in CheckHeaders" in warning(driver, NOT_READY), "the check fails")
+
+
+def test_only_the_expected_status_passes_even_if_it_is_a_redirect(driver, tmp_path, server):
+    (tmp_path / "status").write_text("302")
+    assert ONLINE is driver.online(server("ReadinessCheck", CheckStatus="302")).state
+    (tmp_path / "status").write_text("200")
+    wait_until(lambda: "HTTP status 200" in warning(driver, NOT_READY), "the check fails")
+    assert not [notice for notice in driver.received(WarningChanged) if "redirect" in notice.key]
+
+
+def test_a_check_sends_its_headers(driver, server):
+    app = server("LivenessCheck", CheckHeaders=("host: shop.test", "X-Forwarded-Proto:https"), CheckStatus="204")
+    assert ONLINE is driver.online(app).state
 
 
 def test_liveness_spares_a_slow_start_and_a_busy_program_but_not_a_hung_one(driver, tmp_path, server):
