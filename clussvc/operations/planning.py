@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import Plain, StartType, plain
+from clussvc.model.messages import Message
 from clussvc.model.operations import Lock, Operation, PlannedStep, Progress
 from clussvc.operations.arguments import pack, pack_for_log, public, redactor_of, require_size
 from clussvc.operations.cluster import Connection, Failed
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
 
 STEPS_BYTES_MAX: Final = 128 * 1024
 """The limit for the names and parameters of all steps."""
+_LOCATING_FIELDS: Final = ("change", "subject", "keys", "name", "known", "shell_advice")
+"""The fields of a refusal that a client needs to relate it to its file. Others may hold a part of a secret."""
 
 
 def new_operation(
@@ -85,4 +88,7 @@ def _plan(planner: Planner, declared: StartType[Any], arguments: Plain) -> Plan:
     except Failed as failed:
         if not declared.secret:
             raise
-        raise Failed(failed.status, redactor_of(declared, arguments).redact(failed.message), failed.code) from None
+        redact = redactor_of(declared, arguments).redact_nested
+        fields = {name: value for name, value in failed.report.fields.items() if name in _LOCATING_FIELDS}
+        message = Message.of_parts([redact(failed.message)], redact(fields))
+        raise Failed(failed.status, message, failed.code) from None

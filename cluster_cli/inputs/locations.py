@@ -11,6 +11,7 @@ import yaml
 
 from clussvc.model.messages import Message, parts_of
 from clussvc.model.reports import Report
+from clussvc.model.user_input.spelling import closest_name
 
 LINES_SHOWN: Final = 3
 _SECTIONS: Final = {
@@ -25,7 +26,6 @@ _SECTIONS: Final = {
 
 class _Entry(NamedTuple):
     name: str
-    """The key, case-folded."""
     line: int
     value: yaml.Node
 
@@ -51,7 +51,19 @@ class Locations:
         place = f"{file}, {'lines' if lines[1:] else 'line'} {', '.join(map(str, lines))}: "
         shell_advice = fields.get("shell_advice", "")
         parts = [part.replace(shell_advice, "") if isinstance(part, str) else part for part in parts_of(report.message)]
+        parts.append(self._suggestion(report.code, fields))
         return replace(report, message=Message.of_parts([place, *parts], {**fields, "line": lines[0]}))
+
+    def _suggestion(self, code: str, fields: Mapping[str, Any]) -> str:
+        """Return a sentence with the type, or the resource of this file, that an unknown name resembles."""
+        known = list(fields.get("known", ())) if code == "type-not-found" else []
+        groups = self._find(self._root, ["groups"])
+        if code == "resource-not-found" and groups:
+            for group in self._entries(groups.value):
+                resources = self._find(group, ["resources"])
+                known += [entry.name for entry in self._entries(resources.value)] if resources else []
+        closest = closest_name(str(fields.get("name", "")), known, short=True)
+        return f" Did you mean {closest!r}?" if closest else ""
 
     def _lines(self, fields: Mapping[str, Any]) -> list[int]:
         subject = self._find(self._root, _subject_keys(fields))
@@ -73,8 +85,8 @@ class Locations:
             if matched == len(wanted):
                 return parent
             for entry in self._entries(parent.value):
-                if parent is not self._root or not entry.name.startswith("x-"):
-                    pending.append((entry, matched + (entry.name == wanted[matched])))
+                if parent is not self._root or not entry.name.casefold().startswith("x-"):
+                    pending.append((entry, matched + (entry.name.casefold() == wanted[matched])))
         return None
 
     def _entries(self, node: yaml.Node) -> Iterator[_Entry]:
@@ -86,7 +98,7 @@ class Locations:
             if key.value == "<<":
                 merged += value.value if isinstance(value, yaml.SequenceNode) else [value]
             else:
-                yield _Entry(self._expanded.get(key.value, key.value).casefold(), key.start_mark.line + 1, value)
+                yield _Entry(self._expanded.get(key.value, key.value), key.start_mark.line + 1, value)
         for source in merged:
             yield from self._entries(source)
 
