@@ -1,4 +1,4 @@
-"""What a package's module ``commands`` needs: commands in both syntaxes, and cards for the console."""
+"""What a package's module ``commands`` needs: commands in both syntaxes, and cards and actions for the console."""
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
@@ -6,6 +6,7 @@ from clussvc.model.user_input import units
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import run_job
 from cluster_cli.commands import kinds
+from cluster_cli.commands.actions import Action, console_actions
 from cluster_cli.commands.administration.operation import perform
 from cluster_cli.commands.cards import Card, Cell, group_cards, resource_cards
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together
@@ -16,6 +17,7 @@ from cluster_cli.session import Session, UsageError
 from cluster_cli.templates import find as find_template
 
 __all__ = [
+    "Action",
     "Card",
     "Cell",
     "Failed",
@@ -26,6 +28,7 @@ __all__ = [
     "argument",
     "assigned",
     "change",
+    "console_actions",
     "facts",
     "find_template",
     "flag",

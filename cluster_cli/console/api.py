@@ -37,6 +37,8 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return session.ask(object_, method, *arguments)
             case {"logs": dict(wanted)}:
                 return log_search.search(session, wanted)
+            case {"output": dict(wanted)}:
+                return log_search.search_output(session, wanted)
             case {"commands": [{"nlb": str(command), "values": {"farm": str(farm), "host": str(host)}}]}:
                 return nlb_control.run(session, command, farm, host, request)
             case {"commands": list()}:

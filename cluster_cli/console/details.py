@@ -1,11 +1,10 @@
-"""What packages add to the page of a group or a resource: cards, the forms of their commands, and published metrics."""
+"""What packages add to the page of a group or a resource: cards, actions, and published metrics."""
 
 from __future__ import annotations
 
 import functools
 import logging
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict
 from typing import Any
 
 from clussvc import api
@@ -16,11 +15,8 @@ from clussvc.replication import requests as replica_requests
 from clussvc.resources.types.manifests import Manifest
 from cluster_cli.commands import cards
 from cluster_cli.commands.cards import Card, Cell
-from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
-from cluster_cli.commands.kinds import LocalFile
-from cluster_cli.console.calls import key_of
+from cluster_cli.console.action_forms import forms_of
 from cluster_cli.console.confinement import confined
-from cluster_cli.console.fields import Control, Field
 from cluster_cli.console.session import PageSession
 from cluster_cli.session import CommandFailed
 
@@ -40,9 +36,9 @@ def describe(session: PageSession, kind: str, name: str, types: Sequence[str]) -
             continue
         try:
             guard.load(manifest, f"{manifest.package}.commands")
-            offered = {form["command"].split()[-1] for form in details["commands"] if not manifest.types}
-            commands = (command for command in commands_of(manifest.word).values() if command.path[-1] not in offered)
-            details["commands"] += filter(None, (_form(command, kind, name) for command in commands))
+            # The general actions for replicas give way to those of the service's own package.
+            offered = [] if manifest.types else list(details["commands"])
+            details["commands"] += (form for form in forms_of(manifest, kind, name) if not _repeats(form, offered))
             details["cards"] += guard.call(manifest, functools.partial(_cards, session, manifest, kind, name))
         except (CommandRefused, CommandFailed) as refused:
             details["problems"].append(refused.report.message)
@@ -53,6 +49,11 @@ def describe(session: PageSession, kind: str, name: str, types: Sequence[str]) -
             log.exception("The cards of %s failed.", manifest.package)
             details["problems"].append(discovery.broken(manifest, f"raised {type(error).__name__}").message)
     return details
+
+
+def _repeats(form: dict[str, Any], offered: Sequence[dict[str, Any]]) -> bool:
+    verb = form["command"].split()[-1]
+    return any(other["label"] == form["label"] or other["command"].split()[-1] == verb for other in offered)
 
 
 def _has_replicas(session: PageSession, kind: str, name: str) -> bool:
@@ -92,33 +93,3 @@ def _cell(value: object) -> dict[str, str]:
     cell = value if isinstance(value, Cell) else Cell(value)
     tone = cell.tone if cell.tone in ("good", "warn", "bad", "info", "idle") else ""
     return {"text": "" if cell.text is None else str(cell.text), "detail": str(cell.detail), "tone": tone}
-
-
-def _form(command: Command, kind: str, name: str) -> dict[str, Any] | None:
-    """Describe a command whose first argument is this kind of object, unless it needs a file."""
-    subject = next((parameter for parameter in command.parameters if not parameter.flags), None)
-    if subject is None or subject.kind is None or subject.kind.name != kind:
-        return None
-    files = [parameter for parameter in command.parameters if isinstance(parameter.kind, LocalFile)]
-    if any(parameter.required for parameter in files):
-        return None
-    others = [one for one in command.parameters if one is not subject and one not in files and one.name != IGNORED]
-    return {
-        "command": " ".join(command.path),
-        "help": command.help.partition("\n")[0],
-        "changes": command.effect != "query",
-        "values": {key_of(subject): name},
-        "fields": [asdict(_field(parameter)) for parameter in others],
-    }
-
-
-def _field(parameter: Parameter) -> Field:
-    control: Control = "flag" if parameter.kind is None else "list" if parameter.many else "text"
-    choices: tuple[tuple[object, str], ...] = ()
-    if parameter.kind is not None:
-        choices = tuple((choice, choice) for choice in parameter.kind.choices)
-    elif parameter.absent is None:
-        control, choices = "choice", (("", "unchanged"), ("1", "yes"), ("0", "no"))
-    return Field(
-        name=key_of(parameter), control=control, help=parameter.help, required=parameter.required, choices=choices
-    )

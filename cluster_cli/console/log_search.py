@@ -1,4 +1,4 @@
-"""Search in the service logs of all nodes, for the console's log page. Only the newest matches go to the browser."""
+"""Search in the service logs and the resource logs of all nodes. Only the newest matches go to the browser."""
 
 from __future__ import annotations
 
@@ -53,6 +53,21 @@ def search(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
         earliest.setdefault(_event_key(line) or at, line)
     rows = [_row(line) for line in [*earliest.values()][-LINES_MAX:]]
     return {"lines": rows, "matches": matches + len(events), "missing": missing, "now_ms": now_ms}
+
+
+def search_output(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a page of ``Resource.logs``, with only the lines that contain every word of ``text``."""
+    query = api.resource.logs(
+        request["name"], request["node"] or None, 0, request["lines"], request["cursor"], request["group"]
+    )
+    page = session.call(query)
+    words = str(request["text"]).casefold().split()
+    matches = []
+    for line in page["lines"]:
+        text = line["text"] if line["kind"] == "output" else f"[{line['kind']}] {line['text']}"
+        if all(word in text.casefold() for word in words):
+            matches.append({**line, "text": text})
+    return {**page, "lines": matches[-LINES_MAX:]}
 
 
 def _event_key(line: LogLine) -> str:

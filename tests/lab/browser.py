@@ -98,7 +98,7 @@ def expect_text(page: Any, text: Any, where: str = "main") -> None:
 def wait_until_loaded(page: Any) -> None:
     """Wait until the page has its heading, and no part of it waits for an answer."""
     page.locator("main h1").wait_for()
-    page.locator("[aria-busy=true], :text-is('Loading…')").first.wait_for(state="detached")
+    page.locator("[aria-busy=true], :text-is('Loading…')").locator("visible=true").first.wait_for(state="detached")
 
 
 def accessibility_violations(page: Any) -> list[str]:

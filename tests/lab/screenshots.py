@@ -81,6 +81,11 @@ def tour(page: Any, scene: str, options: argparse.Namespace) -> list[str]:
         page.evaluate("(link) => { location.hash = link; return new Promise(requestAnimationFrame); }", targets[kind])
         for screen in options.screens.split(","):
             faults += photograph(page, screen, options.directory / f"{scene}-{screen}-{kind}.png")
+        for tab in page.get_by_role("tab").all()[1:]:
+            tab.click()
+            for screen in options.screens.split(","):
+                name = f"{scene}-{screen}-{kind}-{tab.inner_text().lower()}.png"
+                faults += photograph(page, screen, options.directory / name)
 
 
 def photograph(page: Any, screen: str, path: Path) -> list[str]:

@@ -18,7 +18,7 @@ from clussvc.resources.sdk.figures import local_metrics
 from clussvc.resources.type_info import declaration_of
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.service.queries.jobs import answer_job
-from cluster_cli.commands import cards, declaration
+from cluster_cli.commands import actions, cards, declaration
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 
@@ -56,6 +56,8 @@ def forget():
     DECLARED.pop("Journal", None)
     guard._imports.clear()
     cards.SOURCES[:] = [entry for entry in cards.SOURCES if not entry[1].__module__.startswith("clussvc_journal")]
+    for key in [key for key in actions.DECLARED if key[0].startswith("journal ")]:
+        del actions.DECLARED[key]
     for path in [path for path in declaration._DECLARED if path[0] == "journal"]:
         del declaration._DECLARED[path]
     for name in [name for name in sys.modules if name.startswith("clussvc_journal")]:

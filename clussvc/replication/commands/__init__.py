@@ -2,5 +2,5 @@
 
 import importlib
 
-for _name in ("status", "durability", "data", "restore_tests"):
+for _name in ("status", "durability", "data", "restore_tests", "actions"):
     importlib.import_module(f"{__name__}.{_name}")

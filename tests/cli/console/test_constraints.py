@@ -21,23 +21,27 @@ def open_object(page, listing, name):
 
 def test_a_dependency_is_added_explained_and_removed(console, page):
     open_object(page, "Groups", "APP")
+    press(page, "Settings", "tab")
     press(page, "Add dependency")
     page.get_by_label("Provider").select_option("DB")
     page.get_by_label("Same node").check()
     browser.check_accessibility(page)
     save(page)
     expect_text(page, "Firm, same node")
+    press(page, "Overview", "tab")
     expect_text(page, "APP cannot start")
 
     open_object(page, "Groups", "DB")
     choose(page, "DB", "Delete")
     expect_text(page, "while it is in FirmLocalDependencies of APP", "dialog")
     press(page, "Cancel")
+    press(page, "Settings", "tab")
     press(page, "Remove the dependency of APP on DB")
     confirm(page, "Remove")
     expect_text(page, "no providers or dependents")
     assert console.query("Group", "health", "APP")["observed"] == "Online"
 
+    press(page, "Overview", "tab")
     choose(page, "DB Program", "Disable")
     confirm(page, "Disable")
     expect_text(page, "Disabled")

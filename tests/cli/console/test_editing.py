@@ -100,6 +100,7 @@ def test_a_resource_is_added_edited_and_deleted(console, page):
 
 def test_owners_and_policies_of_a_group(console, page):
     press(page, "APP", "link")
+    press(page, "Settings", "tab")
     press(page, "Edit preferred owners")
     page.get_by_role("checkbox", name="NODE2").check()
     page.get_by_role("checkbox", name="NODE3").check()
@@ -137,6 +138,7 @@ def test_owners_and_policies_of_a_group(console, page):
 def test_durations_and_sizes_have_units(console, page):
     console.command("group", "SQL", "/create", "/template:postgresql-ha", "address=10.0.0.61/24")
     page.evaluate("location.hash = 'resource=SQL Replica'")
+    press(page, "Settings", "tab")
     press(page, "Edit policies")
     expect(page.get_by_label("RestartPeriod")).to_have_value("15 min")
     for text, problem in (("60", "60 needs a unit"), ("soon", "PendingTimeout: 'soon' is not a duration")):
@@ -217,9 +219,15 @@ def test_actions_follow_the_role(context, console):
         with browser.console_page(context, console.link(role)) as page:
             open_page(page, "Groups")
             press(page, "APP", "link")
+            press(page, "Settings", "tab")
             expect_text(page, "Preferred owners")
-            buttons = ("Stop APP", "Move APP", "Add resource", "Edit policies")
-            assert [each for each in buttons if page.get_by_role("button", name=each, exact=True).count()] == offered
+            buttons = ("Stop APP", "Move APP", "Deploy", "Add resource", "Edit policies")
+            found = [
+                name
+                for name in buttons
+                if page.get_by_role("button", name=name, exact=True, include_hidden=True).count()
+            ]
+            assert found == offered
 
 
 def test_a_changed_address_is_shown_as_pending_beside_the_one_in_use(console, page):
@@ -258,26 +266,10 @@ def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, p
     expect_text(page, text)
 
 
-def test_a_package_adds_its_card_and_the_forms_of_its_commands(console, page):
-    console.command("group", "SQL", "/create", "/template:postgresql-ha", "address=10.0.0.60/24")
-    page.evaluate("location.hash = '#group=SQL'")
-    expect_text(page, re.compile("Replay lag.*NODE1"), ".card:has(h2:text('PostgreSQL servers'))")
-
-    page.get_by_role("button", name="postgresql status").click()
-    page.get_by_role("button", name="Run").click()
-    expect_text(page, re.compile("Database: +SQL"), "dialog")
-    page.keyboard.press("Escape")
-
-    page.get_by_role("button", name="postgresql durability").click()
-    page.get_by_label("strict", exact=True).select_option("1")
-    page.get_by_role("button", name="Review").click()
-    expect_text(page, "cluster postgresql durability SQL --strict", "dialog")
-
-
 def test_a_group_shows_its_expected_outage(console, page):
     console.command("group", "SLOW", "/create", "/template:application", "address=10.0.0.61/24", "program=/bin/true")
     console.command("group", "SLOW", "/online")
     console.command("group", "SLOW", "/prop", "FailoverDelay=20", "RecoveryTime=10s")
-    page.evaluate("location.hash = '#group=SLOW'")
+    page.evaluate("location.hash = '#group=SLOW&tab=availability'")
 
     expect_text(page, re.compile("At least 20.8 s.*Wait for the owner20.0 s.*10 s, missed"))

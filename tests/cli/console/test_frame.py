@@ -81,3 +81,17 @@ def test_a_new_tab_is_signed_in_until_the_user_signs_out(context, console, page)
         press(page, "Sign out ann")
         expect_text(page, "Your session has ended", "dialog.sign-in")
         expect_text(second, "Your session has ended", "dialog.sign-in")
+
+
+def test_a_tab_is_selected_by_keyboard_and_survives_a_reload(page):
+    browser.press(page, "APP", "link")
+    page.get_by_role("tab", name="Overview").press("ArrowLeft")
+    page.reload()
+
+    expect(page.get_by_role("tab", selected=True)).to_have_text("Settings")
+    expect(page.get_by_role("tabpanel")).to_contain_text("Preferred owners")
+    browser.check_accessibility(page)
+    browser.choose(page, "APP", "Rename")
+    page.get_by_label("New name").fill("A&tab=logs")
+    browser.confirm(page)
+    expect(page.get_by_role("heading", level=1)).to_have_text("A&tab=logs")

@@ -4,13 +4,14 @@
 // requests; it runs after a change, but never twice at once. close() runs when the user leaves the page.
 
 import { PAGES } from "../registry.js";
+import { pageHash } from "../widgets/tabs.js";
 import { state } from "./live.js";
 
 const REFRESH_GAP_MS = 100;
 let page = null;
 
 export function currentRoute() {
-  const [id, ...rest] = location.hash.slice(1).split("=");
+  const [id, ...rest] = pageHash().slice(1).split("=");
   const entry = PAGES.find((each) => each.id === id) ?? PAGES[0];
   try {
     return { entry, argument: decodeURIComponent(rest.join("=")) };

@@ -32,16 +32,12 @@ export async function openEditor(title, load, options = {}) {
     return true;
   }
 
-  function then(reply) {
-    open.close();
-    options.then?.(reply);
-  }
-
   function review() {
     const commands = editor.commands();
     if (!commands.length) return tell(notice("idle", "You have not changed anything."));
     fill(problem);
-    confirm(title, () => commands, { ...options, unchanged: editor.unchanged?.(), failed, then });
+    const accepted = () => open.close();
+    confirm(title, () => commands, { ...options, unchanged: editor.unchanged?.(), failed, accepted });
   }
 
   fill(body, form(review, problem, editor.content, dialogButtons(cancel(), submitButton("Review"))));

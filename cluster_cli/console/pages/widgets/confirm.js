@@ -19,7 +19,8 @@ const STILL_RUNNING = 997;
 // button, `back` the other one, and `done` is the message afterwards. The user must type the text `typed` to confirm.
 // `preview: false` is for changes that cannot be simulated. `unchanged` lists what the page showed (see
 // console/conflicts.py). then(reply) runs after the change. failed(error) may take over an error by returning true,
-// which closes the dialog. `reason: false` is for commands that do not record one.
+// which closes the dialog. `reason: false` is for commands that do not record one. accepted() runs as soon as the
+// change is made or its operation has started.
 export function confirm(title, commands, options = {}) {
   return new Confirmation(title, commands, options).open;
 }
@@ -123,6 +124,7 @@ class Confirmation {
       return;
     }
     this.open.close();
+    this.options.accepted?.();
     if (reply.operation) return follow(this.title, done, reply, then);
     report(this.title, done, reply);
     then?.(reply);

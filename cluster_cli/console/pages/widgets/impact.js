@@ -46,21 +46,33 @@ function valueText({ name, field }, value) {
   return field ? displayed(field, value) : textOf(value);
 }
 
-// Sorts changed values into new objects and changed settings. Values of new and deleted objects are left out.
-function sortValues(values) {
+// Sorts changed values into new objects, removed ones and changed settings. Values of those objects are left out.
+export function sortValues(values) {
   const key = (each) => `${each.kind} ${each.object}`;
   const names = values.filter((each) => NAME_PROPERTIES.includes(each.name));
   const created = names.filter((each) => each.old === null);
-  const skipped = new Set([...created, ...names.filter((each) => each.new === null)].map(key));
+  const removed = names.filter((each) => each.new === null);
+  const skipped = new Set([...created, ...removed].map(key));
   const settings = values.filter((each) => !skipped.has(key(each)) && each.name !== "PersistentState");
-  return { created, settings };
+  return { created, removed, settings };
 }
 
-function setting(change) {
+// A list of texts, such as an environment, shows only the items that differ, unless only their order has changed.
+function difference(change) {
+  if (change.name.startsWith("Parameters/") && Array.isArray(change.old) && Array.isArray(change.new)) {
+    const removed = change.old.filter((item) => !change.new.includes(item));
+    const added = change.new.filter((item) => !change.old.includes(item));
+    const lines = [...removed.map((item) => ["− ", h("del", item)]), ...added.map((item) => ["+ ", h("ins", item)])];
+    if (lines.length) return lines.map((line) => h("div", line));
+  }
+  return [h("del", valueText(change, change.old)), " → ", h("ins", valueText(change, change.new))];
+}
+
+export function setting(change) {
   const title = RELATIONS[change.name] ?? change.name.replace("Parameters/", "");
   return [
     [name(change.object), " ", propertyName({ name: title, label: change.field?.label })],
-    h("div.change", h("del", valueText(change, change.old)), " → ", h("ins", valueText(change, change.new))),
+    h("div.change", difference(change)),
   ];
 }
 
@@ -73,8 +85,10 @@ export function impactOf({ data, text, notes, risks }) {
   const remarks = [risks.map((risk) => notice("warn", risk)), others.map((note) => notice("info", note))];
   if (!Array.isArray(data?.values)) return [text && h("p.lines", text), remarks];
   if (!data.changed) return [notice("idle", "Nothing would change."), remarks];
-  const { stops = [], starts = [], moves = [], deletes = [], warnings = [], quorum_lost } = data.impact ?? {};
-  const { created, settings } = sortValues(data.values);
+  const { stops = [], starts = [], moves = [], warnings = [], quorum_lost } = data.impact ?? {};
+  const { created, removed, settings } = sortValues(data.values);
+  const deletes = data.impact?.deletes ?? removed.map(({ kind, object }) => ({ kind, name: object }));
+  const rollout = data.order ? data : { order: [], checked: [], warnings: [] }; // Only a deployment has these.
   const quiet = data.impact && !stops.length && !moves.length && !data.impact.risky;
   const explained = warnings.some((each) => each.code.includes("quorum"));
   const unlisted = warnings.filter((each) => each.code !== "deletes-running"); // The section Deletes shows those.
@@ -89,7 +103,10 @@ export function impactOf({ data, text, notes, risks }) {
       section("Creates", "good", "plus", created.map((each) => [`${each.kind} `, name(each.object)])),
       section("Starts", "good", "play", starts.map(placed)),
       section("Changes", "info", "edit", settings.map(setting)),
+      section("Order", "idle", "restart", rollout.order),
+      section("Preflight", "good", "check", rollout.checked.length ? [`Passed on ${rollout.checked.join(", ")}.`] : []),
     ),
+    rollout.warnings.map((warning) => notice("warn", warning)),
     quiet && h("p.muted", "No running service would stop or move."),
     stops.length > ITEMS_MAX && h("p", `${plural(stops.length, "group")} would stop in all.`),
     remarks,

@@ -9,5 +9,6 @@ export * from "./fields.js";
 export * from "./icons.js";
 export * from "./layout.js";
 export * from "./tables.js";
+export * from "./tabs.js";
 export * from "./text.js";
 export * from "./toasts.js";

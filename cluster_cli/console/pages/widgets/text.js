@@ -19,6 +19,13 @@ export const propertyName = ({ name, label }) => (label ? [label, " ", h("span.p
 // Puts a separator between elements.
 export const joined = (parts, separator = ", ") => parts.map((each, at) => [at > 0 && separator, each]);
 
+// Marks the words of a search in a text.
+export function highlighted(text, words) {
+  if (!words.length) return text;
+  const pattern = new RegExp(`(${words.map((each) => each.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|")})`, "i");
+  return text.split(pattern).map((part, at) => (at % 2 ? h("mark", part) : part));
+}
+
 export function codeBlock(text) {
   const copy = async ({ currentTarget }) => {
     getSelection().selectAllChildren(currentTarget.previousSibling);

@@ -16,6 +16,7 @@ from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation
 from clussvc.resources.types.mirror.values import format_size
 from cluster_cli.commands import common
+from cluster_cli.commands.actions import Action, console_actions
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
     GROUP,
@@ -232,3 +233,12 @@ def _end_to_replace(mirror: Mirror, node: str) -> Mapping[str, Any]:
         move = shlex.join(["cluster", "group", "move", mirror["group"]])
         raise CommandFailed(Win32.INVALID_STATE, f"'{name}' is mounted on {node}. Move it first: {move}", "is-owner")
     return old
+
+
+console_actions(
+    "Mirror",
+    Action("Show the disks", "mirror show"),
+    Action("Verify the mirror", "mirror verify"),
+    Action("Add a mirrored disk", "mirror create", rare=True),
+    Action("Replace a disk", "mirror replace", destructive=True),
+)

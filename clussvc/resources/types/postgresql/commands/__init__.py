@@ -14,5 +14,6 @@ for _name in (
     "standby",
     "upgrade",
     "cards",
+    "actions",
 ):
     importlib.import_module(f"clussvc.resources.types.postgresql.commands.{_name}")

@@ -11,6 +11,7 @@ from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.commands import membership
 from clussvc.resources.types.shares.operations.jobs import Server, failure, find_server, run_job
 from cluster_cli.commands import common
+from cluster_cli.commands.actions import Action, console_actions
 from cluster_cli.commands.cards import Card, resource_cards
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query, together
 from cluster_cli.commands.kinds import (
@@ -176,3 +177,17 @@ def domain(session: Session, server: str) -> Iterator[Card]:
         facts=[("Domain", values["Domain"]), ("Computer name", values.get("ComputerName"))],
         hints=[(test, line("status")), (join_, line("join", "--user", "Administrator"))],
     )
+
+
+console_actions(
+    "Domain",
+    Action("Test the membership", "file-server status"),
+    Action("Join a domain", "file-server join", ["domain", "user"], rare=True),
+    Action("Change the computer password", "file-server change-password", rare=True),
+    Action("Leave the domain", "file-server leave", destructive=True),
+)
+console_actions(
+    "Accounts",
+    Action("Look up an account", "file-server id"),
+    Action("Change a directory's owner", "file-server chown"),
+)

@@ -3,7 +3,7 @@
 import { command, commandOn, may } from "../../core/api.js";
 import { editProperties, editResourceSettings } from "../../forms/properties.js";
 import { editDependencies, editPossibleOwners, editPreferredOwners } from "../../forms/relations.js";
-import { button, choice, confirm, field, h, hrefOf, menu } from "../../widgets/index.js";
+import { button, choice, confirm, field, h, hrefOf, menu, pageHash } from "../../widgets/index.js";
 import { deleteGroup } from "./deletion.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
@@ -38,7 +38,7 @@ function lifecycle(kind, { name, desired, observed, disabled }) {
 
 function rename(kind, name) {
   const input = h("input", { value: name, required: true });
-  const then = () => location.hash === hrefOf(kind, name) && goTo(kind, input.value.trim());
+  const then = () => pageHash() === hrefOf(kind, name) && goTo(kind, input.value.trim());
   const call = () => commandOn(kind, name, "rename", { new_name: input.value.trim() });
   confirm(`Rename ${name}`, call, { inputs: field("New name", input), label: "Rename", then });
 }

@@ -1,10 +1,10 @@
 // Deleting a group together with its resources.
 
 import { command, query } from "../../core/api.js";
-import { confirm, hrefOf, toast } from "../../widgets/index.js";
+import { confirm, hrefOf, toast, pageHash } from "../../widgets/index.js";
 
 function leavePage(name) {
-  if (location.hash === hrefOf("group", name)) location.hash = hrefOf("groups");
+  if (pageHash() === hrefOf("group", name)) location.hash = hrefOf("groups");
 }
 
 export async function deleteGroup(name) {

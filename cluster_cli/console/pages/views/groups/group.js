@@ -1,4 +1,4 @@
-// The page of one group: its state, problems, resources, instances, owners and policies.
+// The page of one group: its state, deployments, logs, availability and settings, each in a tab.
 
 import { command, may, post, query } from "../../core/api.js";
 import { ago } from "../../core/format.js";
@@ -6,14 +6,16 @@ import { addResource } from "../../forms/new-resource.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
 import { editPreferredOwners } from "../../forms/relations.js";
 import {
-  action, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment, nodeLink, notice, pageHeader,
-  patch, resourceLink, sentences, show, stat, table, toneOf,
+  Tabs, action, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment, nodeLink, notice,
+  pageHeader, patch, resourceLink, sentences, show, stat, table, toneOf,
 } from "../../widgets/index.js";
 import { runningCard } from "../cluster/operations.js";
 import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
 import { dependenciesCard } from "./dependencies.js";
+import { deployButton } from "./deploy.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
 import { outageCard } from "./outage.js";
+import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
 import { revisionsCard } from "./revisions.js";
 import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
@@ -74,25 +76,17 @@ function drawingCard({ drawing, resources }) {
   return card("Dependencies", new DOMParser().parseFromString(drawing, "image/svg+xml").documentElement);
 }
 
-function summary(group, health) {
-  const actions = actionBar(group.name, groupActions(group, health.nodes), ["Start", "Stop", "Restart", "Move"]);
-  return [
-    pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions }),
-    figures(group, health.at_ms),
-    runningCard(health, [group.name, group.replica_group]),
-    h("div", problemsCard(group.problems, group.problems.length, health.at_ms)),
-  ];
+function header(group, health) {
+  const bar = actionBar(group.name, groupActions(group, health.nodes), ["Start", "Stop", "Restart", "Move"]);
+  const actions = [deployButton(), bar];
+  return pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions });
 }
 
 function members(group, replicas) {
   return [
     resourcesCard(group),
-    columns(
-      instancesCard(group, "Instances"),
-      replicas && instancesCard(replicas, ["Replicas (", groupLink(replicas.name), ")"]),
-      drawingCard(group),
-    ),
-    dependenciesCard(group),
+    instancesCard(group, "Instances"),
+    replicas && instancesCard(replicas, ["Replicas (", groupLink(replicas.name), ")"]),
   ];
 }
 
@@ -161,35 +155,68 @@ function validationCard(name, state) {
   return { element: cardWith({ title: "Validation", actions }, warning, result), validate, refresh };
 }
 
-export function group(state, name) {
-  const live = h("div", pageHeader(name), h("p.loading", { "aria-busy": true }));
-  const [parts, settings, history, revisions] = [h("div"), h("div"), h("div"), h("div")];
+// Each tab reads `latest`, which has the health of the `group` and of its `replicas`.
+function overviewTab(name, state, latest) {
+  const [summary, parts] = [h("div"), h("div")];
   const added = packageParts("group", name);
   const validation = validationCard(name, state);
-  const rest = h("div", { hidden: true }, added.element, parts, revisions, history, validation.element, settings);
-  const refreshSettings = inBackground(() => show(settings, () => configuration(name), patch), 0);
-  const refreshHistory = inBackground(() => show(history, () => explanations(name), patch), EXPLANATION_GAP_MS);
-  const refreshRevisions = inBackground(() => show(revisions, () => revisionsCard(name), patch), EXPLANATION_GAP_MS);
+  function refresh() {
+    const { group, replicas } = latest;
+    const nowMs = state.health.at_ms;
+    const isFirst = !summary.firstChild;
+    patch(summary, figures(group, nowMs), problemsCard(group.problems, group.problems.length, nowMs));
+    patch(parts, members(group, replicas));
+    added.refresh(group.resources.map((resource) => resource.type));
+    if (isFirst && group.desired === "Offline" && group.resources.length) validation.validate();
+    validation.refresh();
+  }
+  return { title: "Overview", content: [summary, added.element, parts, validation.element], refresh };
+}
+
+function logsTab(name, state, latest) {
+  const output = new OutputCard(name, state.health.nodes, { isGroup: true });
+  function refresh() {
+    output.offerResources([...latest.group.resources, ...(latest.replicas?.resources ?? [])]);
+    output.open();
+  }
+  return { title: "Logs", content: output.element, refresh, close: () => output.close() };
+}
+
+function loadedTab(title, load, gapMs) {
+  const content = h("div");
+  return { title, content, refresh: inBackground(() => show(content, load, patch), gapMs) };
+}
+
+export function group(state, name) {
+  const live = h("div", pageHeader(name), h("p.loading", { "aria-busy": true }));
+  const running = h("div");
+  const latest = { group: null, replicas: null };
+  const settings = async () => [await configuration(name), dependenciesCard(latest.group), drawingCard(latest.group)];
+  const tabs = new Tabs(name, [
+    overviewTab(name, state, latest),
+    loadedTab("Deployments", () => revisionsCard(name), EXPLANATION_GAP_MS),
+    logsTab(name, state, latest),
+    loadedTab("Availability", () => explanations(name), EXPLANATION_GAP_MS),
+    loadedTab("Settings", settings, 0),
+  ]);
+  const rest = h("div", { hidden: true }, tabs.list, running, tabs.panels);
 
   async function refresh() {
     try {
-      const found = await post({ group: name });
-      const replicas = found.replica_group && (await query("Group", "health", found.replica_group));
-      patch(live, summary(found, state.health));
-      patch(parts, members(found, replicas));
-      added.refresh(found.resources.map((each) => each.type));
-      if (rest.hidden && found.desired === "Offline" && found.resources.length) validation.validate();
+      const health = await post({ group: name });
+      latest.replicas = health.replica_group ? await query("Group", "health", health.replica_group) : null;
+      latest.group = health;
+      patch(live, header(health, state.health));
+      patch(running, runningCard(state.health, [health.name, health.replica_group]));
       rest.hidden = false;
-      refreshSettings();
-      refreshHistory();
-      refreshRevisions();
-      validation.refresh();
+      tabs.refresh();
     } catch (error) {
       if (state.error && !rest.hidden) return; // The frame says that this is the last known state.
       rest.hidden = true;
+      tabs.close();
       showMissing(live, name, error);
     }
   }
 
-  return { content: [live, rest], refresh };
+  return { content: [live, rest], refresh, close: () => tabs.close() };
 }

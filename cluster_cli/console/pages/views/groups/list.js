@@ -6,6 +6,7 @@ import {
   action, badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, pageHeader, patch, table,
 } from "../../widgets/index.js";
 import { actionBar, groupActions } from "./actions.js";
+import { deployButton } from "./deploy.js";
 import { addressesOf, byNode, marks, nodesOf, none, replicationOf, stateBadge, stateBadges } from "./status.js";
 
 const MATRIX_NODES_MAX = 6;
@@ -103,5 +104,6 @@ export function groups(state) {
   const subtitle = "A group holds the resources of one service. They start, stop and fail over together.";
   const intro = "Moves running groups to better nodes. Each move interrupts the group and its firm dependents.";
   const rebalance = action("Rebalance", command("rebalance"), { icon: "move", intro, label: "Move" });
-  return { content: [pageHeader("Groups", { subtitle, actions: [rebalance, newGroupButton()] }), element], draw, close };
+  const actions = [rebalance, deployButton(), newGroupButton()];
+  return { content: [pageHeader("Groups", { subtitle, actions }), element], draw, close };
 }

@@ -2,23 +2,35 @@
 
 import { command, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
-import { action, badge, cardWith, h, moment, table } from "../../widgets/index.js";
+import { setting, sortValues } from "../../widgets/impact.js";
+import { action, badge, card, cardWith, empty, h, link, moment, table } from "../../widgets/index.js";
 
 const TONES = { running: "info", succeeded: "good", applied: "idle", cancelled: "idle", failed: "bad" };
-const CHANGES_SHOWN = 6;
+const CHANGES_SHOWN = 4;
 
 function changesOf({ changes, restores, error }) {
-  const objects = changes.filter(({ name, old, new: now }) => name === "Name" && (old === null || now === null));
-  const values = changes.filter(({ object }) => !objects.some((whole) => whole.object === object));
+  const { created, removed, settings } = sortValues(changes);
   const lines = [
-    ...objects.map((change) => `${change.old === null ? "Added" : "Deleted"} ${change.object}`),
-    ...values.map((change) => `${change.object}: ${change.name.replace("Parameters/", "")}`),
-  ];
-  return [
+    ...settings.map(setting),
+    ...created.map(({ object }) => ["Added ", h("bdi", object)]),
+    ...removed.map(({ object }) => ["Deleted ", h("bdi", object)]),
+  ].map((line) => h("div", line));
+  const rest = lines.slice(CHANGES_SHOWN);
+  return h(
+    "div.changes",
     restores > 0 && h("div", `Rollback to revision ${restores}`),
-    ...lines.slice(0, CHANGES_SHOWN).map((line) => h("div", h("bdi", line))),
-    lines.length > CHANGES_SHOWN && h("div.muted", `and ${lines.length - CHANGES_SHOWN} more`),
-    error && h("div.muted", error),
+    lines.slice(0, CHANGES_SHOWN),
+    rest.length > 0 && h("details", h("summary", `${rest.length} more`), rest),
+    error && h("div.tinted.bad", error),
+  );
+}
+
+function originOf({ operation, at_ms: atMs, author, reason }) {
+  if (!operation) return h("span.muted", "Changed without a deployment");
+  return [
+    moment(atMs),
+    h("div.muted", "by ", h("bdi", author), ", ", link("operations", operation, `operation ${operation}`)),
+    reason && h("div", h("bdi", reason)),
   ];
 }
 
@@ -32,22 +44,19 @@ function rollbackButton(group, { revision, current, outcome }) {
   });
 }
 
-// A group that was never deployed has no card.
 export async function revisionsCard(group) {
   const revisions = await query("Deployment", "history", group).catch((error) => {
     if (error.code === "level-too-low") return [];
     throw error;
   });
-  if (!revisions.some((revision) => revision.operation)) return h("div");
+  if (!revisions.some((revision) => revision.operation)) return card("", empty("This group has never been deployed."));
   const line = (revision) => [
     [`${revision.revision} `, revision.current && badge("Current", "info")],
     badge(capitalized(revision.outcome.replace("-", " ")), TONES[revision.outcome] ?? "warn"),
-    revision.operation > 0
-      ? [moment(revision.at_ms), h("div.muted", "by ", h("bdi", revision.author))]
-      : h("span.muted", "Changed without a deployment"),
+    originOf(revision),
     changesOf(revision),
     rollbackButton(group, revision),
   ];
   const heads = ["Revision", "Outcome", "Deployed", "Changes", ""];
-  return cardWith({ title: "Deployments", flush: true }, table(heads, revisions.toReversed().map(line)));
+  return cardWith({ title: "Revisions", flush: true }, table(heads, revisions.toReversed().map(line)));
 }

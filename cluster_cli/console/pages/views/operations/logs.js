@@ -1,8 +1,9 @@
-// The Logs page: the service logs of all nodes, merged by time. Its argument is the name of a node.
+// The Logs page: the service logs of all nodes, and the output of programs. Its argument is the name of a node.
 
-import { may, post } from "../../core/api.js";
+import { may, post, query } from "../../core/api.js";
 import { plural } from "../../core/format.js";
 import {
+  Tabs,
   alarm,
   button,
   cardWith,
@@ -13,10 +14,13 @@ import {
   field,
   fill,
   h,
+  highlighted,
   notice,
   pageHeader,
   patch,
+  show,
 } from "../../widgets/index.js";
+import { OutputCard } from "../groups/output.js";
 import { editSettings } from "./setting-sections.js";
 import { fileStamp, needsRole, onFilterInput } from "./shared.js";
 
@@ -42,12 +46,6 @@ const TONES = { warning: "warn", error: "bad", critical: "bad" };
 const stamp = (ms) => new Date(ms).toISOString().slice(0, 23).replace("T", " ");
 const source = (line) => (line.event_key ? "cluster" : line.node);
 const lineText = (line) => `${stamp(line.at_ms)} UTC ${source(line)} ${line.level} [${line.event}] ${line.text}\n`;
-
-function highlighted(text, words) {
-  if (!words.length) return text;
-  const pattern = new RegExp(`(${words.map((each) => each.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|")})`, "i");
-  return text.split(pattern).map((part, at) => (at % 2 ? h("mark", part) : part));
-}
 
 function lineElement(line, words) {
   return h(
@@ -80,13 +78,14 @@ class LogView {
   footer = h("p.card-footer");
   lines = [];
   cut = false; // Whether older lines match too.
+  isOpen = false;
   atEnd = true;
   scrollTop = 0;
   readMs = 0;
   turn = 0;
   timer = 0;
 
-  constructor(nodes, selected) {
+  constructor(nodes, selected, actions) {
     this.node = choice([["", "All nodes"], ...nodes.map((each) => each.name)], selected);
     this.list.onscroll = () => this.scrolled();
     this.follow.onchange = () => (this.follow.checked ? this.read() : this.stop());
@@ -96,9 +95,9 @@ class LogView {
       field("Level", this.level),
       field("Period", this.minutes),
     ];
-    const restart = onFilterInput(() => this.clear(), () => this.element.isConnected && this.read());
+    const restart = onFilterInput(() => this.clear(), () => this.isOpen && this.read());
     this.element = cardWith(
-      { flush: true },
+      { title: "Service log", actions, flush: true },
       h(
         "div.filters",
         { oninput: ({ target }) => target !== this.follow && restart() },
@@ -110,7 +109,17 @@ class LogView {
       this.footer,
     );
     this.clear();
+  }
+
+  open() {
+    if (this.isOpen) return;
+    this.isOpen = true;
     this.read();
+  }
+
+  close() {
+    this.isOpen = false;
+    this.stop();
   }
 
   clear() {
@@ -139,7 +148,7 @@ class LogView {
     } else {
       this.add(reply, sinceMs);
     }
-    if (this.follow.checked && this.element.isConnected) this.timer = setTimeout(() => this.read(), FOLLOW_MS);
+    if (this.follow.checked && this.isOpen) this.timer = setTimeout(() => this.read(), FOLLOW_MS);
   }
 
   add({ lines, matches, missing, now_ms }, sinceMs) {
@@ -172,25 +181,47 @@ class LogView {
     fill(
       this.footer,
       this.cut ? `The newest ${count}; narrow the search to see older ones.` : `${count}.`,
-      " Times are in UTC.",
+      " Times are in UTC. Events of the whole cluster are listed once.",
     );
   }
 }
 
+// The tab with the resource logs of one group at a time.
+function programsTab(nodes) {
+  const [picker, body] = [h("div.filters"), h("div")];
+  let output = null;
+  async function choose(name) {
+    output?.close();
+    const card = name ? new OutputCard(name, nodes, { isGroup: true }) : null;
+    output = card;
+    body.replaceChildren(card?.element ?? "");
+    if (!card) return;
+    card.open();
+    const group = await query("Group", "health", name).catch(() => null); // The card reports the cause.
+    card.offerResources(group?.resources ?? []);
+  }
+  async function groupField() {
+    const names = (await query("Group", "status")).map((group) => group.name);
+    const select = choice([["", "Choose a group"], ...names]);
+    select.onchange = () => choose(select.value);
+    return field("Group", select);
+  }
+  const refresh = () => (picker.querySelector("select") ? output?.open() : show(picker, groupField));
+  return { title: "Programs", content: [picker, body], refresh, close: () => output?.close() };
+}
+
 export function logs(state, argument) {
   if (!may("operator")) return needsRole("Logs", "operator");
-  const view = new LogView(state.health.nodes, argument);
   const save = () => download(`cluster-${fileStamp(state.health.at_ms)}.log`, () => view.lines.map(lineText).join(""));
   const actions = [
     button("Save these lines", save, { icon: "download" }),
     may("administrator") && button("Log settings", () => editSettings("Logging"), { icon: "edit" }),
   ];
-  const subtitle = "The service logs of the nodes, merged by time. Events of the whole cluster are listed once.";
-  return {
-    content: [
-      pageHeader("Logs", { subtitle, actions }),
-      view.element,
-    ],
-    close: () => view.stop(),
-  };
+  const view = new LogView(state.health.nodes, argument, actions);
+  const tabs = new Tabs("Logs", [
+    { title: "Cluster", content: view.element, refresh: () => view.open(), close: () => view.close() },
+    programsTab(state.health.nodes),
+  ]);
+  const content = [pageHeader("Logs"), tabs.list, tabs.panels];
+  return { content, refresh: () => tabs.refresh(), close: () => tabs.close() };
 }

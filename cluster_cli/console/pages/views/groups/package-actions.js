@@ -1,0 +1,66 @@
+// The card with the actions of packages, grouped by task, from the data of console/action_forms.py.
+
+import { command, may, run } from "../../core/api.js";
+import { state } from "../../core/live.js";
+import { Control, arranged } from "../../forms/controls.js";
+import { openEditor } from "../../forms/editor.js";
+import {
+  button, cardWith, codeBlock, confirm, dialog, dialogButtons, form, h, menu, row, show, submitButton,
+} from "../../widgets/index.js";
+
+const DESTRUCTIVE = "Destructive";
+
+function typed({ spec, value }) {
+  if (spec.control === "list") return value.split("\n").filter(Boolean);
+  return ["flag", "choice"].includes(spec.control) ? value === "1" : value;
+}
+
+function controlFor(spec) {
+  const choices = spec.kind === "node" ? state.health.nodes.map(({ name }) => [name, name]) : spec.choices;
+  return new Control({ ...spec, choices }, null, spec.label);
+}
+
+function callOf(action, controls) {
+  const given = controls.filter((control) => control.edited).map((control) => [control.spec.name, typed(control)]);
+  return command(action.command, { ...action.values, ...Object.fromEntries(given) });
+}
+
+function openQuery(title, action, controls) {
+  const output = h("div.terminal");
+  const submit = () => show(output, async () => codeBlock((await run(callOf(action, controls))).text));
+  const buttons = dialogButtons(button("Close", () => open.close()), submitButton(controls.length ? "Run" : "Refresh"));
+  const open = dialog(title, form(submit, h("p", action.help), arranged(controls), output, buttons));
+  if (!controls.length) submit();
+}
+
+function openAction(action, name) {
+  const { label, help, destructive } = action;
+  const title = `${name}: ${label}`;
+  const controls = action.fields.map(controlFor);
+  if (!action.changes) return openQuery(title, action, controls);
+  const commands = () => [callOf(action, controls)];
+  const options = { intro: help, label, danger: destructive, typed: destructive && name };
+  if (!controls.length) return confirm(title, commands, options);
+  return openEditor(title, () => Promise.resolve({ content: [h("p", help), arranged(controls)], commands }), options);
+}
+
+function section(title, actions, name) {
+  const entry = (action) => ({ label: action.label, danger: action.destructive, run: () => openAction(action, name) });
+  const usual = actions.filter((action) => !action.rare).map(entry);
+  const rare = actions.filter((action) => action.rare).map(entry);
+  const asButton = ({ label, run: open }) => button(label, open);
+  return actions.length > 0 && h(
+    `div.action-section.${title === DESTRUCTIVE ? "bad" : ""}`,
+    { role: "group", "aria-label": title, "data-key": title },
+    h("h3", title),
+    usual.length ? row(usual.map(asButton), menu(title, rare)) : row(rare.map(asButton)),
+  );
+}
+
+export function actionsCard(actions, name) {
+  const offered = actions.filter((action) => !action.changes || may("operator"));
+  const titleOf = (action) => (action.destructive ? DESTRUCTIVE : action.section);
+  const titles = [...new Set([...offered.map((action) => action.section), DESTRUCTIVE])];
+  const sections = titles.map((title) => section(title, offered.filter((action) => titleOf(action) === title), name));
+  return offered.length > 0 && cardWith({ title: "Actions", flush: true }, sections);
+}
