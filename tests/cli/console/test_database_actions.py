@@ -17,7 +17,6 @@ from tests.lab.browser import choose, confirm, expect_text, press
 def word(request, console, page):
     """The first word of the commands of the database SQL, whose page is open."""
     console.command("group", "SQL", "/create", f"/template:{request.param}-ha", "address=10.0.0.60/24")
-    console.command("group", "SQL", "/online")
     page.evaluate("location.hash = '#group=SQL'")
     return request.param
 
@@ -33,8 +32,9 @@ def test_actions_are_grouped_by_task_and_run(context, console, page, word):
     press(page, "Review")
     expect_text(page, "durability SQL --strict", "dialog")
     confirm(page, "Change durability")
+    assert console.access.config().resource_named("SQL Primary").private["Strict"] == 1
     choose(page, "Replication", "Show status")
-    expect_text(page, re.compile("Durability: .*strict"), "dialog")
+    expect_text(page, "10.0.0.60", "dialog")
     browser.check_accessibility(page)
     press(page, "Close")
 
@@ -55,6 +55,7 @@ def test_actions_are_grouped_by_task_and_run(context, console, page, word):
 
 
 def test_restore_tests_are_set_up_and_their_results_shown(console, page, word):
+    console.command("group", "SQL", "/online")
     card = ".card:has(h2:text('Restore tests'))"
     choose(page, "Backups", "Set up restore tests")
     page.get_by_label("Schedule").fill("0 5 * * *")

@@ -1,15 +1,34 @@
-"""The deployment history on the page of a group."""
+"""Deployments on the page of a group."""
 
 from playwright.sync_api import expect
 
 from tests.lab import browser
+from tests.lab.browser import confirm, expect_text, press
+
+SHOP = """\
+groups:
+  SHOP:
+    GroupType: parallel
+    MinHealthyTime: 0
+    Resources:
+      web:
+        Type: Generic Application
+        Parameters:
+          CommandLine: /opt/shop/${RELEASE}/serve
+          Environment: [LANG=C, "VERSION=${RELEASE}", "DB_PASSWORD=hunter-${RELEASE}"]
+"""
+WORKER = """\
+      worker: {Type: Generic Application, Parameters: {CommandLine: work}}
+"""
 
 
 def test_a_revision_is_listed_and_rolled_back(console, page):
-    name = next(row["name"] for row in console.query("Resource", "status") if row["type"] == "Generic Application")
     console.command("group", "APP", "/prop", "MinHealthyTime=0")
-    console.command("deploy", name, "CommandLine=serve-2", "/set")
-    page.evaluate("location.hash = 'group=APP&tab=deployments'")
+    press(page, "APP", "link")
+    browser.choose(page, "APP Program", "Deploy settings")
+    page.get_by_label("CommandLine").fill("serve-2")
+    browser.save(page, "Deploy")
+    press(page, "Deployments", "tab")
     browser.expect_text(page, "Changed without a deployment")
     expect(page.locator(".change")).to_have_text(["serve → serve-2"])
     browser.check_accessibility(page)
@@ -19,3 +38,25 @@ def test_a_revision_is_listed_and_rolled_back(console, page):
     page.locator("dialog").get_by_role("button", name="Roll back").click()
 
     browser.expect_text(page, "Rollback to revision 1")
+
+
+def test_a_file_is_uploaded_corrected_and_deployed(console, page):
+    browser.open_page(page, "Groups")
+    press(page, "Deploy")
+    chooser = page.get_by_label("File", exact=True)
+    chooser.set_input_files({"name": "shop.gz", "mimeType": "text/plain", "buffer": b"\x1f\x8b"})
+    expect_text(page, "shop.gz cannot be read as UTF-8", "dialog")
+    chooser.set_input_files({"name": "shop.yaml", "mimeType": "text/plain", "buffer": b"groups: ["})
+    expect(page.get_by_label("YAML")).to_have_value("groups: [")
+    press(page, "Review")
+    expect_text(page, "shop.yaml", "dialog [role=alert]")
+    press(page, "Cancel")
+
+    page.get_by_label("YAML").fill(SHOP.replace("${RELEASE}", "1.0"))
+    press(page, "Review")
+    expect_text(page, "Passed on NODE1, NODE2, NODE3", "dialog")
+    assert console.access.config().group_named("SHOP") is None
+    confirm(page, "Deploy")
+
+    expect_text(page, "Deploy: done", "#toasts")
+    assert console.query("Group", "health", "SHOP")["observed"] == "Online"

@@ -32,6 +32,7 @@ const PATHS = {
   info: `${RING}M12 11v5M12 8h.01`,
   search: `${circle(11, 11, 6)}M20 20l-4.5-4.5`,
   download: "M12 4v11M7 11l5 5 5-5M5 20h14",
+  upload: "M12 15V4M7 9l5-5 5 5M5 20h14",
   copy: "M9 9h11v11H9zM5 15H4V4h11v1",
   wrench: "M15 3.5a5.5 5.5 0 0 0-5 7.5l-6 6 3 3 6-6a5.5 5.5 0 0 0 7.5-5l-3.5 2-4-4z",
   close: "M6 6l12 12M18 6L6 18",

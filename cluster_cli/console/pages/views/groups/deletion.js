@@ -1,7 +1,7 @@
 // Deleting a group together with its resources.
 
 import { command, query } from "../../core/api.js";
-import { confirm, hrefOf, toast, pageHash } from "../../widgets/index.js";
+import { confirm, hrefOf, pageHash, toast } from "../../widgets/index.js";
 
 function leavePage(name) {
   if (pageHash() === hrefOf("group", name)) location.hash = hrefOf("groups");

@@ -1,12 +1,19 @@
-// The form that deploys a YAML file.
+// The forms that deploy a YAML file, or settings of one resource.
 
 import { command, may } from "../../core/api.js";
 import { bytes } from "../../core/format.js";
+import { Control, arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
+import { loadPrivate } from "../../forms/properties.js";
+import { assignment } from "../../forms/values.js";
 import { alarm, button, field, fill, h } from "../../widgets/index.js";
 
 const FILE_BYTES_MAX = 730 << 10; // The console accepts requests of up to 1 MiB.
 const PASTED_NAME = "deployment.yaml";
+const OPTIONS = {
+  intro: "The instances are replaced one at a time. If one fails, the previous revision is restored.",
+  label: "Deploy",
+};
 
 async function textOf(file) {
   if (file.size > FILE_BYTES_MAX) {
@@ -54,9 +61,19 @@ function deployForm() {
   return Promise.resolve({ content, commands: () => [command("deploy apply", values())] });
 }
 
-function deploy() {
-  const intro = "The instances are replaced one at a time. If one fails, the previous revision is restored.";
-  return openEditor("Deploy", deployForm, { intro, label: "Deploy" });
+export function deployButton() {
+  return may("administrator") && button("Deploy", () => openEditor("Deploy", deployForm, OPTIONS), { icon: "upload" });
 }
 
-export const deployButton = () => may("administrator") && button("Deploy", deploy, { icon: "up" });
+export function deploySettings(resource, type) {
+  async function load() {
+    const { specs, lines } = await loadPrivate(resource, type);
+    const controls = specs.map((spec) => new Control(spec, lines.find((line) => line.name === spec.name)?.value));
+    function commands() {
+      const settings = controls.filter((control) => control.edited).map(({ spec, value }) => assignment(spec, value));
+      return settings.length ? [command("deploy set", { resource, settings })] : [];
+    }
+    return { content: arranged(controls), commands };
+  }
+  return openEditor(`Deploy settings of ${resource}`, load, OPTIONS);
+}

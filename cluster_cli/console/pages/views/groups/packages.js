@@ -1,12 +1,15 @@
 // What packages add to the page of a group or a resource, from the data of console/details.py.
 
 import { post } from "../../core/api.js";
-import { alarm, badge, cardWith, codeBlock, facts, h, nodeLink, patch, stat, table } from "../../widgets/index.js";
+import {
+  alarm, badge, cardWith, codeBlock, columns, facts, h, nodeLink, patch, stat, table,
+} from "../../widgets/index.js";
 import { inBackground } from "./details.js";
 import { actionsCard } from "./package-actions.js";
 
 const REFRESH_GAP_MS = 1_000;
 
+const isWide = ({ figures, headings }) => figures.length > 0 || headings.length > 0;
 const valueOf = ({ text, detail, tone }) => [tone ? badge(text, tone) : text, detail && h("div.muted", detail)];
 
 function cardParts({ title, figures, facts: pairs, headings, rows, hints }) {
@@ -29,7 +32,9 @@ export function packageParts(kind, name) {
   const update = inBackground(async () => {
     const details = await post({ details: [kind, name, types] }).catch(() => null); // The page reports the cause.
     if (!details) return;
-    patch(element, details.problems.map(alarm), details.cards.map(cardParts), actionsCard(details.commands, name));
+    const wide = details.cards.filter(isWide).map(cardParts);
+    const narrow = details.cards.filter((card) => !isWide(card)).map(cardParts);
+    patch(element, details.problems.map(alarm), wide, columns(actionsCard(details.commands, name), narrow));
   }, REFRESH_GAP_MS);
   const refresh = (present) => {
     types = present;

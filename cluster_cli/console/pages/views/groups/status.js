@@ -65,7 +65,7 @@ function cause(text) {
 function problemItem(problem, nowMs) {
   const tone = problem.health === "ok" ? "info" : toneOf(problem.health);
   const href = subjectHref(problem);
-  const title = h("bdi", problem.summary);
+  const title = h("bdi", problem.summary.replace(/^the /, "The "));
   const where = [problem.node, problem.since_ms > 0 && `began ${ago(problem.since_ms, nowMs)}`].filter(Boolean);
   return h(
     `li.problem.${tone}`,
