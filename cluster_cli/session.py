@@ -269,6 +269,10 @@ class Session:
         if not self.json and not self.whatif:
             self.print_progress(line)
 
+    def relay_output(self, stdout: str, stderr: str) -> bool:
+        """Show the output of a user's program at once. Return False if it belongs into the screen instead."""
+        return False
+
     def operation_runs(self, number: int) -> None:
         """Announce that the command is about to wait for the operation it has started. The web console ends it here."""
 

@@ -51,7 +51,12 @@ PARTS_OF_A_TYPE = {
 are pure, and nothing in the service imports its commands."""
 
 FEATURES = {
-    "clussvc.deployment": {"rules": (CORE, "operations"), "arguments": (CORE, "api"), "results": (CORE, "api")},
+    "clussvc.deployment": {
+        "rules": (CORE, "operations"),
+        "arguments": (CORE, "api"),
+        "results": (CORE, "api"),
+        "node": (SERVICE, "service"),
+    },
     "clussvc.patching": {"results": (CORE, "api"), "rules": (CORE, "groups"), "node": (SERVICE, "service")},
     "clussvc.replication.restore_tests": {
         "scheduler": (SERVICE, "service"),

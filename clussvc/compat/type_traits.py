@@ -56,6 +56,9 @@ _PROGRAM: Final[Mapping[str, _Traits]] = {
     "MemoryLimit": _MIB,
     "CommandLine HealthCommand Options ReadinessCheck LivenessCheck": _COMMAND,
     "ReloadRequest": _RUNTIME,
+    "PrepareCommand ReleaseCommand": _COMMAND,
+    "HookTimeout": _S,
+    "PrepareCommand ReleaseCommand ReleaseRepeatable HookTimeout": {"level": 4},
     "User Group SecretEnvironment StopSignal ReloadSignal MemoryLimit CpuLimit OpenFilesLimit ReadinessCheck "
     "LivenessCheck CheckInterval CheckTimeout CheckFailures StartTimeout ConfigFiles SecretConfigFiles ReloadRequest "
     "PrivilegedPorts": {"level": 3},

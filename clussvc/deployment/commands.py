@@ -195,6 +195,7 @@ def _dry_run(session: Session, planned: OperationPreview) -> Screen:
     sections = [
         ("Order:", details["order"] or ["Nothing would restart."]),
         ("Preflight:", checked),
+        ("Checked again after the preparation:", details.get("awaits_preparation", [])),
         ("Warnings:", [*planned["risks"], *planned["warnings"]]),
     ]
     text = preview.paragraphs([*head, *preview.difference(session, details["values"])], sections)

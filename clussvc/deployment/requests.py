@@ -10,8 +10,10 @@ from clussvc.api.support.roles import Role
 from clussvc.deployment.arguments import GroupPlan, Source
 
 if TYPE_CHECKING:
+    from clussvc.api.requests import Encoded
     from clussvc.api.results.operations import OperationRow
     from clussvc.deployment.results import CheckResults, Comparison, Preflight, RevisionRow, ServerRestart
+    from clussvc.deployment.values import CommandState
 
 OBJECT: Final = ApiObject("Deployment")
 
@@ -96,3 +98,24 @@ def put_back(name: str) -> None:
 @OBJECT.change(Role.OPERATOR)
 def release(broken: list[str]) -> None:
     """Only for operations: revert each :meth:`take_out`. The hosts of the ``broken`` instances stay drained."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def start_hook(name: str, node: str, command_id: str, release: bool, reuse: bool) -> Encoded[CommandState]:
+    """Only for operations: start the release step or the preparation of a resource, once for each ``command_id``."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def start_command(
+    name: str, command: list[str], command_id: str, node: str | None = None, timeout_s: int | None = None
+) -> Encoded[CommandState]:
+    """Start a command with the settings of a resource, by default on an owner. A node starts it once for each
+    ``command_id``, which is 8 to 64 hexadecimal digits. It is stopped unless :meth:`command_state` follows every 30 s.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def command_state(
+    node: str, command_id: str, offset: int = 0, stop: bool = False, renew: bool = True
+) -> Encoded[CommandState]:
+    """Return the state of a command, and its output from ``offset``. ``renew`` keeps it running."""

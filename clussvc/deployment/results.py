@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.api.results.history import ChangedValue
 from clussvc.deployment.arguments import GroupPlan
+from clussvc.deployment.values import Hook
 
 Outcome = Literal["running", "succeeded", "rolled-back", "cancelled", "failed", "applied"]
 
@@ -54,6 +55,7 @@ class Comparison(TypedDict):
     groups: list[Encoded[GroupPlan]]
     values: list[ChangedValue]
     notes: list[str]
+    hooks: NotRequired[list[Encoded[Hook]]]
 
 
 class Preflight(TypedDict):

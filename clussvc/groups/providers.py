@@ -41,7 +41,7 @@ def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[s
     Paths are resolved against the disk, since AppArmor may refuse one. The key ABSENT_PATHS is for the inspector.
     """
     values = without_content(properties_on_node(config, resource, node))
-    values[ABSENT_PATHS] = _absent_paths(config, resource, node)
+    values[ABSENT_PATHS] = absent_paths(config, resource, node)
     info = type_of(config, resource)
     paths = [known for known in info.private if known.syntax == "path" and known.kind == "S"]
     point = mount_point_of(config, resource, node).rstrip("/") if paths else ""
@@ -52,7 +52,7 @@ def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[s
     return values
 
 
-def _absent_paths(config: Config, resource: Resource, node: NodeId) -> tuple[str, ...]:
+def absent_paths(config: Config, resource: Resource, node: NodeId) -> tuple[str, ...]:
     """Return the mount points and checkpoints that the node gets only with the resource's group.
 
     ``/`` means that a provider which is not online there may mount anything.

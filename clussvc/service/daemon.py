@@ -68,6 +68,7 @@ from clussvc.core.events import (
     ProposalFailure,
 )
 from clussvc.core.node import NodeCore
+from clussvc.deployment.node.preparer import Preparer
 from clussvc.eventlog.log import record_to_log
 from clussvc.fencing.machine import Machine
 from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
@@ -273,6 +274,7 @@ class ClusterService(Runtime):
             config=self.config,
             execute=self.execute,
         )
+        self._preparer = Preparer(node, self._node_config.run, self.config, self._readiness.check_now)
 
     def _open_tie_breakers(self) -> None:
         """Create the components that resolve a split brain: fencing and the witness."""
@@ -679,6 +681,7 @@ class ClusterService(Runtime):
         self._health_probe.start()
         self._types.start()
         self._readiness.start()
+        self._preparer.start()
         self._second_copies.start(self._core.config)
         self._announcer.start()
         self._permits.start()
@@ -736,6 +739,7 @@ class ClusterService(Runtime):
         self._types.stop()
         self._type_problems.stop()
         self._readiness.stop()
+        self._preparer.stop()
         self._second_copies.stop()
         self._inspector.close()
         self._background_inspector.close()
@@ -938,6 +942,7 @@ class ClusterService(Runtime):
         self._types.update_config(config)
         self._type_problems.update_config(config)
         self._readiness.update_config(config)
+        self._preparer.config_changed()
         self._second_copies.update_config(config)
         self._permits.update_config(self._core.index, config)
         self._balancers.update_config(config)

@@ -26,6 +26,8 @@ class Screen:
     """The command's Win32 status."""
     failure: str = ""
     """Why the command did not succeed, although it has output."""
+    exit_code: int | None = None
+    """The exit status of a user's program, which the Linux style passes on."""
 
 
 class Column(NamedTuple):

@@ -55,6 +55,13 @@ class LinuxSession(Session):
     def busy(self, label: str) -> None:
         self._progress.start(label)
 
+    def relay_output(self, stdout: str, stderr: str) -> bool:
+        if self.json:
+            return False
+        for stream, text in ((sys.stdout, stdout), (sys.stderr, stderr)):
+            print(terminal.printable(text) if stream.isatty() else text, end="", file=stream, flush=True)
+        return True
+
     def watch(self, operation: str, name: str) -> None:
         def detail() -> str:
             try:
@@ -75,7 +82,7 @@ class LinuxSession(Session):
             self._progress.stop()
             streams.print_progress(line)
 
-    def finish(self, command: Callable[[], Screen]) -> ExitCode:
+    def finish(self, command: Callable[[], Screen]) -> int:
         """Run the command, print its output, notes and error, and return the exit code. Raises UsageError."""
         try:
             outcome = self._outcome(command)
@@ -86,7 +93,8 @@ class LinuxSession(Session):
                 print(terminal.printable(outcome.text), flush=True)
             for note in dict.fromkeys(self.notes):
                 streams.print_error(f"Note: {note}")
-            return self._exit_code(outcome)
+            exit_code = self._exit_code(outcome)
+            return outcome.exit_code if isinstance(outcome, Screen) and outcome.exit_code else exit_code
         except BrokenPipeError:
             sys.stdout = None  # The reader (head, less) closed the pipe. That is not a failure.
             return ExitCode.SUCCESS

@@ -7,14 +7,17 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
+from clussvc.api.requests import encoded
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.global_update.instances import check_no_instance
 from clussvc.global_update.updates import Batch, Update
 from clussvc.model.operations import OPERATIONS_LEVEL
 
 if TYPE_CHECKING:
+    from clussvc.api.requests import Encoded
     from clussvc.deployment.handler.phases import Phases
     from clussvc.deployment.results import CheckResults, Comparison, Preflight, RevisionRow, ServerRestart
+    from clussvc.deployment.values import CommandState
 
 
 class DeploymentHandler(Handler):
@@ -92,6 +95,30 @@ class DeploymentHandler(Handler):
 
         self._require_operation()
         return _batch(instances.release(self.config, self.caller.operation, broken))
+
+    @answers(api.deployment.start_hook)
+    def start_hook(self, name: str, node: str, command_id: str, release: bool, reuse: bool) -> Encoded[CommandState]:
+        from clussvc.deployment.handler import command_requests
+
+        self._require_operation()
+        return encoded(command_requests.start_hook(self, name, node, command_id, release=release, reuse=reuse))
+
+    @answers(api.deployment.start_command)
+    def start_command(
+        self, name: str, command: list[str], command_id: str, node: str | None = None, timeout_s: int | None = None
+    ) -> Encoded[CommandState]:
+        from clussvc.deployment.handler import command_requests
+
+        return encoded(command_requests.start_command(self, name, command, command_id, node, timeout_s))
+
+    @answers(api.deployment.command_state)
+    def command_state(
+        self, node: str, command_id: str, offset: int = 0, stop: bool = False, renew: bool = True
+    ) -> Encoded[CommandState]:
+        from clussvc.deployment.handler import command_queries, command_requests
+
+        question = command_queries.CommandQuestion(id=command_id, offset=offset, stop=stop, renew=renew)
+        return encoded(command_requests.ask(self, node, question))
 
     def _phases(self, source: Source, groups: Sequence[GroupPlan] = ()) -> Phases:
         from clussvc.deployment.handler.phases import Phases

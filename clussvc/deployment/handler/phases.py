@@ -28,6 +28,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision
+from clussvc.model.resources.program_hooks import HOOKS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
 
@@ -83,7 +84,12 @@ class Phases:
                 notes += document_notes(self._before, target.groups)
         changes = value_changes(running, after, to_show=True) or value_changes(self._before, after, to_show=True)
         values = [encoded(change) for change in changes]
-        return {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
+        result: Comparison = {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
+        if after.level >= HOOKS_LEVEL:
+            from clussvc.deployment.handler.hook_plan import hooks_of  # A process of release 0.4.0 cannot load it.
+
+            result["hooks"] = [*map(encoded, hooks_of(running, after, plans))]
+        return result
 
     def preflight(self, node: NodeId | None) -> Preflight:
         """Check the proposed values on the nodes. For a revert, those have been stored already."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc.admin.checks.restarts import without_own_claims
@@ -64,7 +65,7 @@ def preflight(access: ClusterAccess, after: Config, plans: Sequence[GroupPlan], 
 
 
 def _proposed(config: Config, resources: Sequence[Resource], node: NodeId) -> list[ProposedResource]:
-    return [(resource.type, readiness_values(config, resource, node)) for resource in resources]
+    return [(resource.type, readiness_values(config, replace(resource, pinned={}), node)) for resource in resources]
 
 
 def _starting(config: Config, plan: GroupPlan) -> list[Resource]:

@@ -9,12 +9,16 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
-from clussvc.deployment.operations import plan, revert, steps
+from clussvc.deployment.operations import hooks, plan, revert, steps
 from clussvc.operations.kind import Kind, Step
 from clussvc.operations.rolling.turn import release_instances
 
 _STEPS: Final = (
     Step(steps.store_revision, revert.revert),
+    Step(hooks.prepare_nodes, hooks.stop_preparation),
+    Step(steps.check_prepared_nodes),
+    Step(hooks.start_providers),
+    Step(hooks.run_release, hooks.stop_release),
     Step(steps.start_groups),
     Step(steps.replace_instances),
     Step(steps.confirm_instances),

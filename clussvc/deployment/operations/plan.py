@@ -9,16 +9,16 @@ from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
-from clussvc.deployment.operations import steps
+from clussvc.deployment.operations import hooks, steps
 from clussvc.deployment.operations.state import DEPLOYMENT, DeploymentState, not_running
+from clussvc.deployment.values import Hook
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Action, Plan, Planner
 from clussvc.operations.rolling.instances import Instance, instances_of
-from clussvc.operations.typed_state import from_json
+from clussvc.operations.typed_state import from_json, to_json
 
 SECONDS_MAX: Final = 86_400
-PROBLEMS_SHOWN: Final = 6
 
 Instances = Mapping[str, Sequence[Instance]]
 """The running instances of each group that is rolled out."""
@@ -72,22 +72,27 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
         for user in _users(instances):
             cluster.lock("group", user)
     checks = cluster.call(api.deployment.preflight(source, plans))
-    if checks["problems"]:
-        raise _preflight_failure(checks["problems"])
+    planned_hooks = [from_json(Hook, hook) for hook in comparison.get("hooks", ())]
+    if checks["problems"] and not any(hook.purpose == "prepare" for hook in planned_hooks):
+        raise steps.preflight_failure(checks["problems"], "Nothing was changed.")
+    details["checked"] = [] if checks["problems"] else checks["checked"]
+    details["awaits_preparation"] = checks["problems"]
+    details["order"] = [*_hook_order(planned_hooks), *_order(plans, by_group, min_healthy_s)]
     state = DeploymentState(groups=tuple(plans), alone=_with_one_server(by_group))
     return Plan(
         description=_description(plans),
-        steps=[*_steps(plans)],
+        steps=[*_steps(plans, planned_hooks)],
         state=DEPLOYMENT.encode(state),
         risks=[*_risks(cluster, by_group)],
         warnings=[*checks["unchecked"], *_dependents_warnings(cluster, [*by_group])],
         notes=[*comparison["notes"], *_switchover_notes(by_group)],
-        details=details | {"checked": checks["checked"], "order": [*_order(plans, by_group, min_healthy_s)]},
+        details=details,
     )
 
 
-def _steps(plans: Sequence[GroupPlan]) -> Iterator[tuple[Action, Any]]:
+def _steps(plans: Sequence[GroupPlan], planned_hooks: Sequence[Hook]) -> Iterator[tuple[Action, Any]]:
     yield steps.store_revision, None
+    yield from _hook_steps(planned_hooks)
     if not_running(plans):
         yield steps.start_groups, None
     for plan in plans:
@@ -97,12 +102,25 @@ def _steps(plans: Sequence[GroupPlan]) -> Iterator[tuple[Action, Any]]:
     yield steps.complete_revision, None
 
 
-def _preflight_failure(problems: Sequence[str]) -> Failed:
-    text = " ".join(problems[:PROBLEMS_SHOWN])
-    # Monitors report only texts, some of which have this remedy already.
-    if "possible owners" not in text:
-        text += " Fix that on the node, or remove the node from the possible owners."
-    return Failed(Win32.FILE_NOT_FOUND, f"{text} Nothing was changed.", "preflight-failed")
+def _hook_steps(planned_hooks: Sequence[Hook]) -> Iterator[tuple[Action, Any]]:
+    preparations = [hook for hook in planned_hooks if hook.purpose == "prepare"]
+    for hook in preparations:
+        yield hooks.prepare_nodes, to_json(hook)
+    if preparations:
+        yield steps.check_prepared_nodes, None
+    for hook in planned_hooks:
+        if hook.providers:
+            yield hooks.start_providers, [*hook.providers]
+        if hook.purpose == "release":
+            yield hooks.run_release, to_json(hook)
+
+
+def _hook_order(planned_hooks: Sequence[Hook]) -> Iterator[str]:
+    for hook in planned_hooks:
+        if hook.providers:
+            yield f"{', '.join(hook.providers)}: start for the release step"
+        where = ", ".join(hook.nodes) if hook.purpose == "prepare" else "one node"
+        yield f"{hook.resource} on {where}: {hook.summary}"
 
 
 def _users(instances: Sequence[Instance]) -> list[str]:

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
+from typing import Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import Source
+from clussvc.deployment.operations.hooks import HOOKS
 from clussvc.deployment.operations.replacement import replace_all, rollout_of
 from clussvc.deployment.operations.state import DEPLOYMENT, Arguments, DeploymentState, Phase, not_running
 from clussvc.operations import waits
@@ -17,6 +21,8 @@ from clussvc.operations.rolling.turn import hold
 from clussvc.operations.run import Run
 from clussvc.operations.typed_state import from_json
 
+PROBLEMS_SHOWN: Final = 6
+
 
 def store_revision(run: Run, _: None) -> None:
     """Store the new values. The instances keep the old ones, also if they restart."""
@@ -24,6 +30,27 @@ def store_revision(run: Run, _: None) -> None:
     if state.phase is Phase.PLANNED:
         stage = api.deployment.stage(_source(run, state), [*state.groups])
         DEPLOYMENT.change(run, stage, replace(state, phase=Phase.STORED))
+
+
+def check_prepared_nodes(run: Run, _: None) -> None:
+    """Repeat the preflight check, which could not find the release before its preparation."""
+    state = DEPLOYMENT.load(run)
+    unprepared = HOOKS.load(run).unprepared
+    prepared = [row["name"] for row in run.call(api.node.status()) if row["name"] not in unprepared]
+    nodes: Sequence[str | None] = prepared if unprepared else [None]
+    for node in nodes:
+        problems = run.call(api.deployment.preflight(_source(run, state), [*state.groups], node))["problems"]
+        if problems:
+            raise preflight_failure(["The preparation has succeeded, but", *problems], "Nothing was restarted.")
+
+
+def preflight_failure(problems: Sequence[str], outcome: str) -> Failed:
+    """Return the error for the problems that a preflight check has found."""
+    text = " ".join(problems[:PROBLEMS_SHOWN])
+    # Monitors report only texts, some of which have this remedy already.
+    if "possible owners" not in text:
+        text += " Fix that on the node, or remove the node from the possible owners."
+    return Failed(Win32.FILE_NOT_FOUND, f"{text} {outcome}", "preflight-failed")
 
 
 def start_groups(run: Run, _: None) -> None:

@@ -36,6 +36,7 @@ from clussvc.groups.owner.start_records import automatic_delay_report, begin_sta
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import Suspension, begin_suspension, suspension_limit_ms
 from clussvc.groups.owner.write_through import with_dirsync
+from clussvc.groups.preparations import PreparationIndex
 from clussvc.groups.promotion import primary_address, replica_context
 from clussvc.groups.providers import providers_of, with_short_ttl
 from clussvc.groups.start_causes import StartCauses
@@ -119,6 +120,7 @@ class OwnedGroups:
     ) -> None:
         """Create the table. Resources in ``isolated``, a set that may change, always get a separate monitor."""
         self._isolated = isolated
+        self._preparations = PreparationIndex()
         self._suspended = suspended if suspended is not None else SuspendedGroups(node)
         self._blocked: set[GroupId] = set()
         """Groups that are due for a step, but wait for the end of a suspension."""
@@ -769,6 +771,7 @@ class OwnedGroups:
         # A primary resource may create the data of its replica.
         mounts = {point for user in (resource, *replicas_of(config, resource)) for point in user.required_mounts}
         further_entries = secret_names_entry(secret_names) + mount_entries(mounts)
+        further_entries += self._preparations.entries(config, resource, self._node)
         return ResourceSpec(
             resource=resource.id,
             name=resource.name,

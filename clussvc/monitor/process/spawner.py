@@ -20,7 +20,7 @@ import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import IO, Any, TypeAlias
+from typing import IO, Any, Final, TypeAlias
 
 from clussvc.linux.clock import POLL_MS_MAX
 from clussvc.linux.guarded import GuardedPath, UnsafePathError
@@ -32,6 +32,8 @@ from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.process.tags import ProcessTags
 from clussvc.resources.sdk.errors import describe_error
+
+_SETPRIV: Final = shutil.which("setpriv")
 
 
 class ManagedProcess:
@@ -119,8 +121,6 @@ class Spawner:
         self._tags = tags
         self._started = started
         self._requests: queue.SimpleQueue[tuple[SpawnRequest, Launch, _Answer]] = queue.SimpleQueue()
-        setpriv = shutil.which("setpriv")
-        self._setpriv = setpriv
         self._thread = threading.Thread(target=self._work, name="spawner", daemon=True)
 
     def start(self) -> None:
@@ -136,7 +136,7 @@ class Spawner:
 
         A process that has started is passed to ``record``, even if the caller is aborted meanwhile.
         """
-        launch = self._launch(request)
+        launch = launch_of(request)
 
         def start() -> ManagedProcess:
             answer: _Answer = queue.SimpleQueue()
@@ -160,23 +160,6 @@ class Spawner:
             except BaseException as error:  # noqa: BLE001 -- the end of this thread would kill all its children
                 answer.put(ClusterError("start-failed", f"cannot start {request.argv[0]!r}: {describe_error(error)}"))
 
-    def _launch(self, request: SpawnRequest) -> Launch:
-        """Return the full command. This runs in the caller's thread, since looking up a path or user may hang."""
-        name = os.path.join(request.directory, request.argv[0]) if "/" in request.argv[0] else request.argv[0]
-        program = shutil.which(name, path=request.environment.get("PATH"))
-        if program is None and "/" in name and os.path.isfile(name):
-            raise ClusterError("program-not-found", f"there is no program {name!r}: that file is not executable")
-        if program is None:
-            raise ClusterError(
-                "program-not-found", f"there is no program {request.argv[0]!r} that this node could start"
-            )
-        _require_directory(request.directory, request.run_as)
-        argv = [os.path.abspath(program), *request.argv[1:]]
-        launch = Launch(argv=argv, directory=request.directory, environment=request.environment)
-        if request.run_as.user != "":
-            launch = launch.for_another_user()
-        return replace(launch, argv=[*request.wrapper, *self._prefix(request.run_as), *launch.argv])
-
     def _spawn(self, request: SpawnRequest, launch: Launch) -> ManagedProcess:
         with self._gate_lock, private_host_name(request.run_as.host_name):
             if not request.allowed():
@@ -198,17 +181,34 @@ class Spawner:
         self._started()
         return ManagedProcess(popen, request.argv)
 
-    def _prefix(self, run_as: RunAs) -> tuple[str, ...]:
-        """Return the command prefix that applies the user and the limits and then executes the program."""
-        identity = run_as.setpriv_options()
-        if self._setpriv is None:
-            if identity:
-                raise ClusterError(
-                    "program-not-found", "running as another user needs the program setpriv (package util-linux)"
-                )
-            return run_as.prlimit_command()
-        # Apply the limits first, since only root may raise them.
-        return (*run_as.prlimit_command(), self._setpriv, "--pdeathsig", "KILL", *identity, "--")
+
+def launch_of(request: SpawnRequest) -> Launch:
+    """Return the full command. This runs in the caller's thread, since looking up a path or user may hang."""
+    name = os.path.join(request.directory, request.argv[0]) if "/" in request.argv[0] else request.argv[0]
+    program = shutil.which(name, path=request.environment.get("PATH"))
+    if program is None and "/" in name and os.path.isfile(name):
+        raise ClusterError("program-not-found", f"there is no program {name!r}: that file is not executable")
+    if program is None:
+        raise ClusterError("program-not-found", f"there is no program {request.argv[0]!r} that this node could start")
+    _require_directory(request.directory, request.run_as)
+    argv = [os.path.abspath(program), *request.argv[1:]]
+    launch = Launch(argv=argv, directory=request.directory, environment=request.environment)
+    if request.run_as.user != "":
+        launch = launch.for_another_user()
+    return replace(launch, argv=[*request.wrapper, *_prefix(request.run_as), *launch.argv])
+
+
+def _prefix(run_as: RunAs) -> tuple[str, ...]:
+    """Return the command prefix that applies the user and the limits and then executes the program."""
+    identity = run_as.setpriv_options()
+    if _SETPRIV is None:
+        if identity:
+            raise ClusterError(
+                "program-not-found", "running as another user needs the program setpriv (package util-linux)"
+            )
+        return run_as.prlimit_command()
+    # Apply the limits first, since only root may raise them.
+    return (*run_as.prlimit_command(), _SETPRIV, "--pdeathsig", "KILL", *identity, "--")
 
 
 def _require_directory(directory: str, run_as: RunAs) -> None:

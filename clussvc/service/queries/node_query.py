@@ -23,6 +23,7 @@
              that runs on the node is checked only if it is listed in ``restarting``
   check ...  see :mod:`clussvc.service.queries.config_checks`
   check-now  see :mod:`clussvc.resources.sdk.sockets.check_socket`
+  command    see :mod:`clussvc.deployment.node.launcher`
   paths      which of the ``paths`` exist, and why they cannot be checkpointed
   probe      see :mod:`clussvc.service.queries.probes`
   suspension see :mod:`clussvc.service.queries.suspension`
@@ -217,6 +218,7 @@ class NodeQueries:
             METRICS_TOPIC: lambda _: {"samples": plain(self._access.published_metrics())},
             FIGURES_TOPIC: lambda _: answer_figures(self._node_config.run),
             DISK_CHECK_TOPIC: lambda question: answer_disk_check(self._node_config.addresses, question),
+            "command": self._command,
             "log": self._log,
             RESOURCE_LOG_TOPIC: self._resource_log,
             "history": self._history,
@@ -370,6 +372,11 @@ class NodeQueries:
 
         own = question.resources[self._access.config().node_name(self._access.node_id())]
         return from_json(CheckAnswer, check_now(self._node_config.run, own, question.ticket))
+
+    def _command(self, question: Payload) -> Payload:
+        from clussvc.deployment.node.launcher import answer_command
+
+        return answer_command(self._access, self._node_config.run, question)
 
     def _log(self, question: Payload) -> Payload:
         # Round the offset to seconds, so that all pages of a long reply count from the same line.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import (
     COMMON,
@@ -36,6 +38,14 @@ def _status(session: Session, line: Invocation) -> Screen:
 def _create(session: Session, line: Invocation) -> Screen:
     group, type_ = line.required("group"), line.required("type")
     return commands.resource.create_with(session, line.subject, group, type_, values_of(line), line.has("separate"))
+
+
+def _run(session: Session, line: Invocation) -> Screen:
+    try:
+        command = shlex.split(line.value)
+    except ValueError as error:
+        raise UsageError(f"The command of /run cannot be split into words: {error}.") from None
+    return commands.resource.run(session, str(line.name), command, line.argument("node"))
 
 
 def _maintenance(session: Session, line: Invocation) -> Screen:
@@ -114,6 +124,7 @@ RESOURCE = ObjectSpec(
             "online",
             "offline",
             "restart",
+            "run",
             "fail",
             "logs",
             *LISTINGS,
@@ -137,6 +148,7 @@ RESOURCE = ObjectSpec(
         action("NAME /offline|off", "resource stop"),
         action("NAME /restart", "resource restart"),
         action("NAME /reload", "resource reload"),
+        action("NAME /run:COMMAND", help="Run a command line with its user, directory and environment.", run=_run),
         action("NAME /fail", "resource fail"),
         action(
             "NAME /maintenance|maint|maintenancemode[:on|off]",

@@ -19,7 +19,7 @@ from clussvc.model.resources.failures import FAILS_ALONE, root_cause
 from cluster_cli import commands
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import FILE, GROUP, LOCATION, NODE, RESOURCE, TEXT, TYPE, Word
+from cluster_cli.commands.kinds import FILE, GROUP, LOCATION, NODE, RESOURCE, TEXT, TYPE, Anything, Word
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen
@@ -262,6 +262,21 @@ def enable(session: Session, resource: str) -> Screen:
 def restart(session: Session, resource: str, node: str | None = None) -> Screen:
     """Stop a resource and its dependents, and start them again."""
     return commands.restart.restart(session, "resource", resource, node)
+
+
+@change("resource run")
+@_NAME
+@argument("command", Anything("word"), many=True)
+@option("--node", NODE, "Run it on this possible owner; by default on a node that has the resource.")
+def run(session: Session, resource: str, command: Sequence[str], node: str | None) -> Screen:
+    """Run a command with the user, directory and environment of a resource.
+
+    Put -- before the command. It gets no input, and its output and exit status are passed on. It is stopped after
+    --timeout, by default after the resource's HookTimeout. For a Container, it runs in a new container.
+    """
+    from cluster_cli.commands.services import one_off
+
+    return one_off.run(session, resource, command, node)
 
 
 @change("resource reload")

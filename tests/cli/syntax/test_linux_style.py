@@ -54,6 +54,7 @@ resource unset APP CurrentDirectory
 resource add-file APP /etc/app.conf old.crm --mode 0640
 resource start APP --timeout 1min
 resource reload APP
+resource run APP --dry-run -- true
 resource remove-file APP /etc/app.conf
 resource restart APP
 resource stop APP

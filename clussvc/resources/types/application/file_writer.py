@@ -17,6 +17,8 @@ import json
 import os
 import secrets
 import stat
+from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 from urllib.parse import quote
 
@@ -25,7 +27,7 @@ from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
-from clussvc.model.user_input.config_files import FILES, SECRET_FILES, ConfigFile, files_in
+from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in
 from clussvc.resources.sdk.paths import node_run_directory
 from clussvc.resources.types.application.settings import Values, account_of, in_directory
 from clussvc.resources.types.base import Resource
@@ -34,18 +36,47 @@ DEFAULT_MODES: Final = {FILES: "0644", SECRET_FILES: "0600"}
 DIGEST_ATTRIBUTE: Final = "user.clussvc.sha256"
 
 
+@dataclass(frozen=True, slots=True)
+class DeclaredFile:
+    """A configuration file with its absolute path, and the defaults of its owner and mode."""
+
+    path: str
+    content: bytes
+    owner: tuple[int, int]
+    mode: int
+
+    def is_current(self) -> bool:
+        """Return whether the file is on this node as declared. Raises OSError."""
+        with contextlib.suppress(FileNotFoundError), GuardedPath(self.path).in_parent() as (directory, name):
+            status, digest, _ = _examine(directory, name)
+            if status and digest == _digest(self.content):
+                return (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (*self.owner, self.mode)
+        return False
+
+    def write(self, last_digest: str = "") -> str:
+        """Write the file, and return where the one in its way is kept, if any. Raises OSError."""
+        return _write(self.path, self.content, self.owner, self.mode, last_digest)
+
+
+def declared_files(values: Values) -> Iterator[DeclaredFile]:
+    """Yield the files of a program. Raises ClusterError(``user-not-found``)."""
+    user, group = account_of(values)
+    for name, file in files_in(values):
+        owner = owner_ids(file.owner, file.group) if file.owner else owner_ids(user, file.group or group)
+        mode = int(file.mode or DEFAULT_MODES[name], 8)
+        yield DeclaredFile(in_directory(values, file.path), file.content.encode(), owner, mode)
+
+
 def write_files(resource: Resource, values: Values) -> None:
     """Write the declared files, and remove those that no longer are. Raises ClusterError(``write-failed``)."""
     record = node_run_directory(resource) / "config-files" / quote(resource.base_name, safe="")
     before = read_record(record)
     written = dict(before)
-    declared = {in_directory(values, file.path): (name, file) for name, file in files_in(values)}
-    user, group = account_of(values)
+    declared = {file.path: file for file in declared_files(values)}
     try:
-        for path, (name, file) in declared.items():
-            owner = owner_ids(file.owner, file.group) if file.owner else owner_ids(user, file.group or group)
-            kept = _write(path, file, owner, int(file.mode or DEFAULT_MODES[name], 8), before.get(path, ""))
-            written[path] = _digest(file.content.encode())
+        for path, file in declared.items():
+            kept = file.write(before.get(path, ""))
+            written[path] = _digest(file.content)
             if kept:
                 resource.report_event(f"{path} was not written by the cluster, or was edited. It is now {kept}.")
         for path in before.keys() - declared.keys():
@@ -63,10 +94,9 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def _write(path: str, file: ConfigFile, owner: tuple[int, int], mode: int, last_digest: str) -> str:
+def _write(path: str, content: bytes, owner: tuple[int, int], mode: int, last_digest: str) -> str:
     """Replace a file atomically. Return where the file that was in its way is kept, if there was one."""
     target = GuardedPath(path)
-    content = file.content.encode()
     with target.in_parent(parents_mode=0o755) as (directory, name):
         status, digest, marked = _examine(directory, name)
         is_same = digest == _digest(content)

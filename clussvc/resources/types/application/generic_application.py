@@ -21,6 +21,7 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.checks import ProgramChecks, check_commands, checked_ports
 from clussvc.resources.types.application.file_writer import write_files
+from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
 
@@ -60,6 +61,7 @@ class GenericApplication(ResourceType):
                 level=3,
             ),
             *settings.SHARED_PROPERTIES,
+            *settings.HOOK_PROPERTIES,
         ),
         version=6,
         capabilities=(Capability.QUICK_RELEASE,),
@@ -112,6 +114,7 @@ class GenericApplication(ResourceType):
 
     def online(self) -> None:
         """Write the files, start the program, and wait until its checks pass."""
+        await_preparations(self.resource)
         values = values_of(self.resource)
         argv = self._argv()
         program.prepare(self.resource, values, argv)

@@ -39,7 +39,7 @@ def command_of(values: Values, name: str = "CommandLine") -> list[str]:
 
 def prepare(resource: Resource, values: Values, argv: Sequence[str]) -> None:
     """Write the configuration files, and apply the resource's limits to the processes that it starts from now on."""
-    _require_release(values, argv)
+    require_release(values, argv)
     write_files(resource, values)
     settings.limit_resources(resource)
     settings.warn_if_exposed(resource, argv)
@@ -96,7 +96,7 @@ def _host_name(resource: Resource, values: Values) -> str:
     return str(resource.provider("Network Name").Name) if values.get("UseNetworkName") == 1 else ""
 
 
-def _require_release(values: Values, argv: Sequence[str]) -> None:
+def require_release(values: Values, argv: Sequence[str]) -> None:
     """Raise ClusterError if CurrentDirectory is missing, and with it the program or its script.
 
     Writing the configuration files would create a directory where the link to a release belongs.

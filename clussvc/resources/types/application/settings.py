@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import signal
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
@@ -11,6 +12,7 @@ from typing import Any, Final
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources import program_hooks
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in, parse_item
 from clussvc.model.user_input.programs import (
     ENVIRONMENT,
@@ -91,6 +93,38 @@ SHARED_PROPERTIES: Final = (
         name=SECRET_FILES, kind="M", secret=True, doc="Like ConfigFiles, but secret, and with mode 0600.", level=3
     ),
     PropertyInfo(name=RELOAD_REQUEST, kind="D", doc="Counts the reloads. Set automatically.", state="runtime", level=3),
+)
+HOOK_PROPERTIES: Final = (
+    PropertyInfo(
+        name=program_hooks.PREPARE_COMMAND,
+        kind="S",
+        doc="A command that installs the release on each possible owner, before it runs there.",
+        syntax="command",
+        level=4,
+    ),
+    PropertyInfo(
+        name=program_hooks.RELEASE_COMMAND,
+        kind="S",
+        doc="A command that a deployment runs once before the rollout, such as a migration.",
+        syntax="command",
+        level=4,
+    ),
+    PropertyInfo(
+        name=program_hooks.RELEASE_REPEATABLE,
+        kind="D",
+        maximum=1,
+        doc="1: ReleaseCommand runs again if its node fails.",
+        level=4,
+    ),
+    PropertyInfo(
+        name=program_hooks.HOOK_TIMEOUT,
+        kind="D",
+        minimum=1,
+        maximum=program_hooks.TIMEOUT_S_MAX,
+        doc=f"Seconds that each of these commands may take. If unset: {program_hooks.TIMEOUT_S}.",
+        unit="s",
+        level=4,
+    ),
 )
 
 
@@ -178,6 +212,7 @@ def problems_in(values: Values) -> Iterator[str]:
         lambda: checks.parse_check(values, LIVENESS_CHECK),
         lambda: checks.check_http_options(values),
         lambda: _check_files(values),
+        lambda: _check_hooks(values),
     ):
         try:
             parse()
@@ -219,3 +254,11 @@ def _check_files(values: Values) -> None:
         if path.startswith(("/proc/", "/sys/")):
             raise ValueError(f"{name}: {file.path} belongs to the kernel; give the path of an ordinary file")
         seen.add(path)
+
+
+def _check_hooks(values: Values) -> None:
+    for name in (program_hooks.PREPARE_COMMAND, program_hooks.RELEASE_COMMAND):
+        try:
+            shlex.split(text_of(values, name))
+        except ValueError as error:
+            raise ValueError(f"{name} cannot be split into words: {error}") from None

@@ -41,6 +41,7 @@ from clussvc.resources.sdk.server import ServerType, Values, check_single_line, 
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks
+from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.base import Finished, Resource, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.container import files as container_files
@@ -78,7 +79,7 @@ class Container(ServerType):
                 name="Image",
                 kind="S",
                 required=True,
-                doc="The image. It must be present on every possible owner; it is never pulled.",
+                doc="The image. Only 'cluster deploy' pulls it, on the possible owners that lack it.",
             ),
             PropertyInfo(
                 name="CommandLine", kind="S", default="", doc="Replaces the image's default command.", syntax="command"
@@ -119,6 +120,7 @@ class Container(ServerType):
                 name="Options", kind="S", default="", doc="Further options of podman create.", syntax="command"
             ),
             *settings.SHARED_PROPERTIES,
+            *settings.HOOK_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
         version=5,
@@ -227,6 +229,7 @@ class Container(ServerType):
 
     def online(self) -> None:
         """Start the container, and wait until its checks pass."""
+        await_preparations(self.resource)
         super().online()
         self._checks.start(self.values)
 
@@ -260,6 +263,24 @@ class Container(ServerType):
             self._files.update(self.values)
         if number := settings.signal_of(self.values, RELOAD_SIGNAL):
             self._podman("kill", f"--signal={number.value}", self._id)
+
+    def command_options(self, absent: Sequence[str], *, needs_disks: bool) -> list[str]:
+        """Return the options for the container of a hook or one-off command. ``absent`` are unmounted disks."""
+        volumes = []
+        for volume in self._volumes():
+            if not any(volume.source.is_relative_to(point) for point in absent):
+                volumes.append(volume)
+            elif needs_disks:
+                raise ClusterError("not-ready", f"the volume {volume.source} is on a disk that this node does not have")
+        for volume in volumes:
+            container_volumes.require_safe(volume.source, volumes)
+        self._created = {volume.source for volume in volumes if not volume.exists}
+        self._empty = container_volumes.create_missing(volumes, self.text("Image"), self._podman, self.run_checked)
+        return [*self._options(volumes)]
+
+    def remove_with_volumes(self) -> None:
+        """Remove the container of a command, and its anonymous volumes."""
+        self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", "--volumes", self._name])
 
     def _run_check(self, argv: Sequence[str], limit_ms: int) -> Finished:
         return self.resource.run([*PODMAN, "exec", self._id, *argv], limit_ms=limit_ms)

@@ -1,0 +1,111 @@
+"""A node's records of its preparations, and the wait for them before a program starts.
+
+The service runs preparations (:mod:`clussvc.deployment.node.preparer`). A monitor requests one by creating a file.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.files import read_or_empty, replace_file
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.program_hooks import PREPARATION_KIND, TIMEOUT_S_MAX
+from clussvc.resources.types.base import Resource
+
+RELEASES_KEPT: Final = 40
+
+
+class PreparationRecords:
+    """The files ``done/KEY``, ``failed/KEY`` and ``requested/KEY``. Methods that write raise OSError."""
+
+    def __init__(self, node_run_directory: Path) -> None:
+        self._directory = Path(node_run_directory, "preparations")
+
+    def is_done(self, key: str) -> bool:
+        """Return whether the preparation has succeeded, and the paths that it provided still exist."""
+        try:
+            paths = json.loads(read_or_empty(self._directory / "done" / key))
+        except ValueError:
+            return False
+        return all(map(os.path.exists, paths))  # unguarded: nothing is opened
+
+    def failure(self, key: str) -> str:
+        """Return why the preparation has failed since it was last requested, if it has."""
+        return read_or_empty(self._directory / "failed" / key)
+
+    def requested(self) -> list[str]:
+        """Return the keys that a start is waiting for."""
+        return [path.name for path in self._directory.glob("requested/[0-9a-f]*")]
+
+    def request(self, key: str) -> None:
+        """Have the service run the preparation, even if it has failed before."""
+        self._remove("failed", key)
+        self._write("requested", key, "")
+
+    def record_success(self, key: str, paths: Iterable[str]) -> None:
+        """Record a success, which holds for as long as those of the paths exist that do now."""
+        self._write("done", key, json.dumps([*filter(os.path.exists, paths)]))  # unguarded: nothing is opened
+        self._remove("requested", key)
+
+    def record_failure(self, key: str, reason: str) -> None:
+        """Answer the request with a failure."""
+        self._remove("requested", key)
+        self._write("failed", key, reason)
+
+    def withdraw(self, key: str) -> None:
+        """Remove a request."""
+        self._remove("requested", key)
+
+    def forget(self, key: str) -> None:
+        """Remove the record of a success."""
+        self._remove("done", key)
+
+    def _remove(self, kind: str, key: str) -> None:
+        (self._directory / kind / key).unlink(missing_ok=True)
+
+    def _write(self, kind: str, key: str, text: str) -> None:
+        self._directory.mkdir(0o700, exist_ok=True)
+        directory = self._directory / kind
+        directory.mkdir(0o700, exist_ok=True)
+        if text:
+            replace_file(directory / key, text.encode())
+        else:
+            (directory / key).touch()
+        with contextlib.suppress(FileNotFoundError):
+            of_resource = sorted(directory.glob(f"{key.partition('-')[0]}-*"), key=lambda path: path.stat().st_mtime)
+            for path in of_resource[:-RELEASES_KEPT]:
+                path.unlink()
+
+
+def await_preparations(resource: Resource) -> None:
+    """Wait until this node is prepared for the resource. Raises ClusterError(``not-prepared``)."""
+    if not resource.providers(PREPARATION_KIND):
+        return
+    records = PreparationRecords(resource.run_folder.parent)
+    requested: set[str] = set()
+    failures: list[str] = []
+
+    def has_ended() -> bool:
+        entries = resource.current_providers(PREPARATION_KIND)
+        pending = next((entry for entry in entries if not records.is_done(entry.name)), None)
+        if pending is None:
+            return True
+        if pending.name not in requested:
+            requested.add(pending.name)
+            resource.report_waiting(f"the preparation of {pending.Of}")
+            try:
+                records.request(pending.name)
+            except OSError as error:
+                failures.append(f"the preparation of {pending.Of} cannot be requested: {error.strerror}")
+        elif records.failure(pending.name):
+            failures.append(f"the preparation of {pending.Of} {records.failure(pending.name)}")
+        return bool(failures)
+
+    resource.wait_until(has_ended, limit_ms=1000 * TIMEOUT_S_MAX)  # The service enforces HookTimeout.
+    if failures:
+        raise ClusterError("not-prepared", failures[0])
