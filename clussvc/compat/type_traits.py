@@ -48,6 +48,11 @@ _ADDRESS: Final[Mapping[str, _Traits]] = {
     "ResetConnections": _RELOAD,
     "ResetConnections ProbePort": _LEVEL_2,
 }
+_HOOKS: Final[Mapping[str, _Traits]] = {
+    "PrepareCommand ReleaseCommand": _COMMAND,
+    "HookTimeout": _S,
+    "PrepareCommand ReleaseCommand ReleaseRepeatable HookTimeout": {"level": 4},
+}
 _PROGRAM: Final[Mapping[str, _Traits]] = {
     "CheckHeaders": _HEADERS,
     "CheckStatus": {"level": 4},
@@ -56,9 +61,7 @@ _PROGRAM: Final[Mapping[str, _Traits]] = {
     "MemoryLimit": _MIB,
     "CommandLine HealthCommand Options ReadinessCheck LivenessCheck": _COMMAND,
     "ReloadRequest": _RUNTIME,
-    "PrepareCommand ReleaseCommand": _COMMAND,
-    "HookTimeout": _S,
-    "PrepareCommand ReleaseCommand ReleaseRepeatable HookTimeout": {"level": 4},
+    **_HOOKS,
     "User Group SecretEnvironment StopSignal ReloadSignal MemoryLimit CpuLimit OpenFilesLimit ReadinessCheck "
     "LivenessCheck CheckInterval CheckTimeout CheckFailures StartTimeout ConfigFiles SecretConfigFiles ReloadRequest "
     "PrivilegedPorts": {"level": 3},
@@ -198,6 +201,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     },
     "Print Spooler": {"DefaultSpoolDirectory": _PATH, "JobCompletionTimeout": _S, "Settings": _TEXT},
     "Scheduled Task": {
+        **_HOOKS,
         "": _RELOAD,
         "CommandLine": _COMMAND,
         "TimeLimit StopTimeout": _S,

@@ -77,7 +77,7 @@ def _is_new_release(before: Config, resource: Resource, plan: GroupPlan) -> bool
         return True
     digest = release_digest(resource.private)
     forms = (old, *resource_instances(before, old))
-    return any(form.restart_pending or release_digest(form.effective_private) != digest for form in forms)
+    return any(release_digest(form.effective_private) != digest for form in forms)
 
 
 def _providers_in_group(config: Config, resource: Resource) -> set[ResourceId]:

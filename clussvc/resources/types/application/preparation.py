@@ -82,6 +82,12 @@ class PreparationRecords:
                 path.unlink()
 
 
+def is_prepared(resource: Resource) -> bool:
+    """Return whether this node is prepared for the latest properties of the resource."""
+    records = PreparationRecords(resource.run_folder.parent)
+    return all(records.is_done(entry.name) for entry in resource.current_providers(PREPARATION_KIND))
+
+
 def await_preparations(resource: Resource) -> None:
     """Wait until this node is prepared for the resource. Raises ClusterError(``not-prepared``)."""
     if not resource.providers(PREPARATION_KIND):

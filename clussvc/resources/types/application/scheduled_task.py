@@ -32,6 +32,7 @@ from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.generic_application import GenericApplication
+from clussvc.resources.types.application.preparation import await_preparations, is_prepared
 from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.task.runner import STOP_GRACE_MS, Runner
@@ -111,6 +112,7 @@ class ScheduledTask(ResourceType):
                 level=TASK_LEVEL,
             ),
             *PROGRAM_PROPERTIES,
+            *settings.HOOK_PROPERTIES,
             PropertyInfo(
                 name=RUNS, kind="S", doc="The recent runs. Set automatically.", state="volatile", level=TASK_LEVEL
             ),
@@ -194,6 +196,7 @@ class ScheduledTask(ResourceType):
         """Write the files, and resume the schedule."""
         if self.resource.instance:
             raise ClusterError("one-node", NOT_PARALLEL.rstrip("."))
+        await_preparations(self.resource)
         values = values_of(self.resource)
         argv = program.command_of(values)
         program.prepare(self.resource, values, argv)
@@ -208,7 +211,7 @@ class ScheduledTask(ResourceType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Use the new values from the next run on."""
-        if self._runner is None or self.info.needing_restart(changed):
+        if self._runner is None or self.info.needing_restart(changed) or not is_prepared(self.resource):
             return False
         self.check_again()
         values = values_of(self.resource)
