@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.api.requests import ApiObject
+from clussvc.api.requests import ApiObject, Encoded
 from clussvc.api.support.arguments import Assigned
 from clussvc.api.support.roles import Role
 from clussvc.deployment.arguments import GroupPlan, Source
+from clussvc.deployment.values import CommandState
 
 if TYPE_CHECKING:
-    from clussvc.api.requests import Encoded
     from clussvc.api.results.operations import OperationRow
     from clussvc.deployment.results import CheckResults, Comparison, Preflight, RevisionRow, ServerRestart
-    from clussvc.deployment.values import CommandState
 
 OBJECT: Final = ApiObject("Deployment")
 
