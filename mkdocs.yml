@@ -64,6 +64,7 @@ nav:
   - How-to guides:
       - Applications:
           - how-to/applications.md
+          - how-to/scheduled-tasks.md
           - how-to/existing-services.md
           - how-to/health-checks.md
           - how-to/checkpoints.md

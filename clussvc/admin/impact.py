@@ -15,6 +15,7 @@ from clussvc.diagnostics.prediction import Loss
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
+from clussvc.groups.impact.task_runs import with_run_cautions
 from clussvc.groups.impact.values import Caution, Impact
 from clussvc.groups.planning.drain import drain
 from clussvc.groups.reporting.status import is_unused_default_group
@@ -65,6 +66,7 @@ def consequences(
     if what_if.holds:
         what_if = replace(what_if, doubts=tuple(readiness_warnings(before, checked.config)))
     impact = assess(compared, of_document=of_document, more=more)
+    impact = with_run_cautions(before, impact, wall_ms())
     if after.nodes != before.nodes and (hidden := _unused_default_group(after)):
         # The group only follows a node that is drained, stopped or resumed. A move that was asked for is shown.
         what_if = _without_group(hidden, what_if)

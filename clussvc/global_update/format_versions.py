@@ -65,6 +65,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("EvictNode", "replace"): 16,
     ("FoundCluster", "cluster_address"): 16,
     ("FoundCluster", "cluster_interface"): 16,
+    ("FoundCluster", "time_zone"): 16,
     ("NodeDown", "waits_ms"): 16,
     ("NodeFenced", "duration_ms"): 16,
     ("ReportStates", "starts"): 16,

@@ -620,6 +620,8 @@ class Config:
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     utc_offset_min: int = 0
     """The UTC offset of the cluster's local time, for failback windows."""
+    time_zone: str = ""
+    """Takes the place of that offset."""
     default_group: GroupId | None = None
     next_node_id: int = 1
     voters_version: int = 0

@@ -180,7 +180,14 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=-720,
         maximum=840,
         form="signed",
-        doc="Cluster local time minus UTC, for failback windows. A new cluster takes that of its first node.",
+        doc="Cluster local time minus UTC, for failback windows while TimeZone is empty.",
+    ),
+    PropertyDef(
+        name="TimeZone",
+        kind="S",
+        attribute="time_zone",
+        level=4,
+        doc="The time zone of failback windows, such as Europe/Berlin. A new cluster takes that of its first node.",
     ),
     _flag(
         "DynamicVotes",

@@ -17,6 +17,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.global_update.updates import MoveGroup, StopNode, Update
+from clussvc.groups.impact.task_runs import running_tasks, stop_caution
 from clussvc.groups.planning.drain import Avoided
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Group, Node
@@ -108,8 +109,11 @@ class PatchHandler(Handler):
         groups = _add_moves(config, order, rows, until_s) if details else {}
         wanted = (group for node in config.nodes.values() for group in moves.wanted_groups(config, node))
         turns = (continuation.open_turn(config, node) for node in order)
+        tasks = [task for task in running_tasks(config) if config.groups[task.group].owned in named]
+        cautions = [stop_caution(task, wall_ms()) for task in tasks]
         return {
             "limits": _limits(chosen),
+            "task_warnings": [caution.text for caution in cautions if not caution.risky],  # The others are obstacles.
             "not_online": [group.name for group in wanted if not _is_online(config, group)],
             "failed_before": failed_before(config),
             "open_turns": [encoded(turn) for turn in turns if turn is not None],

@@ -128,6 +128,7 @@ class PatchOutlook(TypedDict):
     limits: PatchLimits
     not_online: list[str]
     failed_before: list[list[str]]
+    task_warnings: NotRequired[list[str]]
     open_turns: NotRequired[list[PatchOpenTurn]]
     nodes: list[PlannedNode]
     groups: dict[str, str]

@@ -23,6 +23,7 @@ from clussvc.model.user_input.known_settings import (
 )
 from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.model.user_input.time_zones import find_zone
 from clussvc.resource_manager.connections.settings import reset_mistakes
 from clussvc.resource_manager.hooks.paths import escape_problem
 from clussvc.resource_manager.known_types import find_type
@@ -55,7 +56,12 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         found += reset_mistakes(config, owner)
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
     else:
-        found = [*setting_problems(config, owner, private), *(_of_group(owner) if isinstance(owner, Group) else ())]
+        found = [
+            *setting_problems(config, owner, private),
+            *(_of_group(config, owner) if isinstance(owner, Group) else ()),
+        ]
+    if isinstance(owner, Config) and owner.time_zone:
+        found += _of_time_zone(owner, wanted or ())
     if isinstance(owner, Resource | Config):
         found += probe_port_mistakes(config, owner)
     return (each for each in found if wanted is None or each.name.casefold() in wanted)
@@ -131,8 +137,19 @@ def _variables(resource: Resource, name: str) -> set[str]:
     return {item.partition("=")[0] for item in items if "=" in item} if isinstance(items, tuple) else set()
 
 
-def _of_group(group: Group) -> Iterator[SettingProblem]:
+def _of_time_zone(config: Config, being_set: Collection[str]) -> Iterator[SettingProblem]:
+    if find_zone(config.time_zone) is None:
+        reason = f"there is no time zone {config.time_zone[:60]!r}; name one such as Europe/Berlin"
+        yield SettingProblem(name="TimeZone", reason=reason)
+    elif "utcoffsetminutes" in being_set and "timezone" not in being_set:
+        yield SettingProblem(name="UtcOffsetMinutes", reason="it has no effect while TimeZone is set", certain=False)
+
+
+def _of_group(config: Config, group: Group) -> Iterator[SettingProblem]:
     given = (group.failback_window_start_h >= 0, group.failback_window_end_h >= 0)
+    if all(given) and config.level >= 4 and config.utc_offset_min and not config.time_zone:
+        reason = "it does not follow daylight saving time until the cluster's property TimeZone is set"
+        yield SettingProblem(name=_WINDOW[0], reason=reason, certain=False)
     if given[0] != given[1]:
         reason = f"it has no effect until {_WINDOW[given[0]]} is set too"
         yield SettingProblem(name=_WINDOW[given[1]], reason=reason, certain=False)

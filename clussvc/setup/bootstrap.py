@@ -45,6 +45,7 @@ from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.checks.names import check_name
 from clussvc.global_update.updates import CreateCluster
 from clussvc.linux.files import write_atomically
+from clussvc.linux.host.time_zone import local_zone_name
 from clussvc.linux.process.procfs import environment_of, other_processes
 from clussvc.linux.syscalls import pidfd_open, pidfd_send_signal
 from clussvc.model.config import Config
@@ -118,6 +119,7 @@ def create_cluster(
         port=file.port,
         admin_port=file.admin_port,
         utc_offset_min=-time.timezone // 60,
+        time_zone=local_zone_name(),
         group=CLUSTER_GROUP,
         quorum=quorum if quorum != Quorum() else None,
         level=LEVEL_MAX,

@@ -33,6 +33,7 @@ _LABELS: Final = {
     "MinimumLease": "Shortest lease",
     "MaximumLease": "Longest lease",
     "TimingQuietPeriod": "Quiet time before a shorter lease",
+    "TimeZone": "Time zone",
     "UtcOffsetMinutes": "Time zone offset",
     "DynamicVotes": "Adjust votes automatically",
     "FencingRequired": "Wait for fencing",

@@ -44,6 +44,7 @@ $ cluster group FARM /online
 $ cluster group create WEB --node NODE1 Uses=slots=1
 $ cluster resource create App --group WEB --type "Generic Application" CommandLine=/bin/true
 $ cluster resource create Job --group WEB --type "Generic Application" CommandLine=/bin/false
+$ cluster resource create Nightly --group WEB --type "Scheduled Task" CommandLine=/bin/true Schedule=@daily
 $ cluster res App /adddep:Job
 $ cluster res App /addcheckpoints:/etc/shop.conf
 $ cluster group add-dependency WEB SQL

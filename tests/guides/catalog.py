@@ -187,6 +187,7 @@ GUIDES = (
     on_quickstart("how-to/parallel-groups.md"),
     on_quickstart("how-to/group-dependencies.md"),
     on_quickstart("how-to/capacity.md"),
+    on_quickstart("how-to/scheduled-tasks.md", substitutions={"deploy jobs.yaml": "deploy jobs.yaml --min-healthy 1s"}),
     on_quickstart("how-to/applications.md", substitutions={"deploy site.yaml": "deploy site.yaml --min-healthy 1s"}),
     on_quickstart(
         "how-to/ocf-agents.md",

@@ -13,7 +13,7 @@ from clussvc.global_update import updates
 from clussvc.global_update.updates import flattened
 from clussvc.model.config import Config, Resource
 from clussvc.model.hot_values import replace
-from clussvc.model.properties import common_changes, kind_of, private_changes
+from clussvc.model.properties import PROPERTIES, common_changes, kind_of, private_changes
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.user_input.known_settings import PropertyOwner
@@ -35,7 +35,8 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
             key = mistake.name.casefold()
             # A wrong value that is already stored may be set again, because scripts may rely on that. ``cluster
             # validate`` reports it.
-            if mistake.certain and stored.get(key) != wanted.get(key):
+            is_common = any(known.name.casefold() == key for known in PROPERTIES[kind_of(after)])
+            if mistake.certain and (is_common or stored.get(key) != wanted.get(key)):
                 return bad_property(owner, mistake.name, mistake.reason)
             notes.append(f"Property {mistake.name} of {owner}: {mistake.reason}.")
     return site_refusal(config, ((before, after) for before, after, _ in changes), notes)

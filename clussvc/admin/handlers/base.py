@@ -42,6 +42,7 @@ from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.paths.mount_notes import mount_notes
 from clussvc.admin.checks.probes import start_refusal
 from clussvc.admin.checks.shifted_arguments import looks_like_first_argument
+from clussvc.admin.checks.tasks import parallel_task_refusal, running_task_notes
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.fencing import Fenced
@@ -489,6 +490,7 @@ class Handler:
         if (refusal := level_refusal(self.config, proposed)) is not None:
             return refusal
         refusal = None if self.types_checked else type_refusal(self.access, self.config, proposed, self.notes)
+        refusal = refusal or parallel_task_refusal(self.config, proposed)
         if refusal is None and not self.in_batch:
             refusal = deletion_refusal(self.config, proposed, self.caller.operation)
             refusal = refusal or deployment_refusal(self.config, proposed, self.caller.operation)
@@ -499,6 +501,7 @@ class Handler:
             self.notes += eviction_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)
             self.notes += indirect_stop_notes(self.config, proposed, wall_ms())
+            self.notes += running_task_notes(self.config, proposed, wall_ms())
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.
                 refusal = refusal or single_claim_refusal(self.access, proposed, self.notes)
                 config = self.config

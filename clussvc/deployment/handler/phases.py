@@ -21,6 +21,7 @@ from clussvc.deployment.handler import aftermath, comparison, omissions, revisio
 from clussvc.deployment.handler.preflight import preflight
 from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
+from clussvc.deployment.handler.task_notes import task_notes
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.updates import Batch, RecordRevision, Update
 from clussvc.model.config import Config, Group
@@ -76,6 +77,7 @@ class Phases:
                 *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource)
             ]
             notes += comparison.catch_up_notes(self._before, running, target)
+            notes += task_notes(self._before, after)
             notes += mistake_notes(self._before, after)
             notes += verdict_notes(self._handler.access, self._before, after)
             if self._source.document is not None:

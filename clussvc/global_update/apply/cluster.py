@@ -122,6 +122,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
         longest_lease_ms=0 if timing.profile in RELEASED_PROFILES else covering_lease_ms(timing),
         quorum=quorum,
         utc_offset_min=update.utc_offset_min,
+        time_zone=update.time_zone,
         default_group=group.id,
         next_node_id=2,
         voters_version=1,

@@ -35,6 +35,7 @@ class CreateCluster:
     cluster_address: str = ""
     """The cluster's own address as ADDRESS/PREFIX; see :mod:`clussvc.model.resources.cluster_address`."""
     cluster_interface: str = ""
+    time_zone: str = ""
 
 
 @tagged("SetLevel")

@@ -28,6 +28,7 @@ from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
+from clussvc.model.resources.task_runs import TASK_TYPE, TaskRecord
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
 from clussvc.resource_manager import check_policy
@@ -397,13 +398,30 @@ class Sequencer:
             and self.locals[each.id].state in (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
         ]
         if not draining:
-            return dependents
+            return dependents if wanted else self._with_runs_first(resources, dependents)
         drained = {host for host in draining if self.locals[host].has_drained}
         order = dict(dependents)
         for resource in resources:
             if self.locals[resource.id].state is ResourceState.ONLINE:
                 ahead = () if resource.id in draining else (*dependents.get(resource.id, ()), *draining)
                 order[resource.id] = [other for other in ahead if other not in drained]
+        return order
+
+    def _with_runs_first(
+        self, resources: Sequence[Resource], dependents: dict[ResourceId, list[ResourceId]]
+    ) -> dict[ResourceId, list[ResourceId]]:
+        """Return the stop order of a whole group, whose other resources serve while its tasks finish their runs."""
+        tasks = [resource for resource in resources if resource.type == TASK_TYPE]
+        running = [task.id for task in tasks if TaskRecord.of(task.private).unfinished]
+        if not running:
+            return dependents
+        first = [task.id for task in tasks]
+        for provider in first:
+            first += [dependent for dependent in dependents.get(provider, ()) if dependent not in first]
+        order = dict(dependents)
+        for resource in resources:
+            if resource.id not in first and self.locals[resource.id].state is ResourceState.ONLINE:
+                order[resource.id] = [*dependents.get(resource.id, ()), *running]
         return order
 
     def _awaits_alternatives(self, resource: Resource, starting: set[ResourceId]) -> bool:

@@ -19,6 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from datetime import datetime
 
 from clussvc.compat.reasons import FAILBACK_PREFIX
 from clussvc.constraints.dependencies import is_wanted
@@ -31,6 +32,7 @@ from clussvc.model.config import Config, Group, Resource, failback_window_open, 
 from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_preferred_to, preferred_site_of
 from clussvc.model.states import MoveCause, ResourceState, StartWait
+from clussvc.model.user_input.time_zones import find_zone
 from clussvc.model.view import NodeUptime
 
 HOUR_MS = 3_600_000
@@ -81,24 +83,39 @@ def _nth(values: tuple[int, ...], index: int) -> int:
     return values[min(index, len(values) - 1)]
 
 
+def _local_ms(config: Config, at_ms: int) -> int:
+    """Shift a time into the cluster's time zone, or by its fixed offset if this node knows no such zone."""
+    zone = find_zone(config.time_zone)
+    offset = datetime.fromtimestamp(at_ms // 1_000, zone).utcoffset() if zone else None
+    if offset is None:
+        return at_ms + config.utc_offset_min * MINUTE_MS
+    return at_ms + round(offset.total_seconds()) * 1_000
+
+
 def local_hour(config: Config, now_ms: int) -> int:
     """Return the hour of the day (0-23) in the cluster's time zone."""
-    return (now_ms + config.utc_offset_min * MINUTE_MS) // HOUR_MS % 24
+    return _local_ms(config, now_ms) // HOUR_MS % 24
 
 
 def clock_text(config: Config, at_ms: int) -> str:
     """Format a wall-clock time as HH:MM in the cluster's time zone."""
-    minute = (at_ms + config.utc_offset_min * MINUTE_MS) // MINUTE_MS % 60
+    minute = _local_ms(config, at_ms) // MINUTE_MS % 60
     return f"{local_hour(config, at_ms):02}:{minute:02}"
 
 
 def next_opening_ms(config: Config, group: Group, now_ms: int) -> int:
-    """Return the wall-clock time at which the group's failback window next opens. Windows open on the hour."""
-    this_hour_ms = now_ms - (now_ms + config.utc_offset_min * MINUTE_MS) % HOUR_MS
-    for hours in range(1, 25):
-        at_ms = this_hour_ms + hours * HOUR_MS
-        if local_hour(config, at_ms) == group.failback_window_start_h:
+    """Return the wall-clock time at which the group's failback window next opens.
+
+    Daylight saving time may skip its first hour, or one day's whole window.
+    """
+    step_ms = 15 * MINUTE_MS  # Clocks change at, and by, multiples of this.
+    first_ms = now_ms - _local_ms(config, now_ms) % step_ms + step_ms
+    was_open = failback_window_open(group, local_hour(config, now_ms))
+    for at_ms in range(first_ms, first_ms + 72 * HOUR_MS, step_ms):
+        is_open = failback_window_open(group, local_hour(config, at_ms))
+        if is_open and not was_open:
             return at_ms
+        was_open = is_open
     raise AssertionError(group.failback_window_start_h)
 
 

@@ -22,6 +22,8 @@ RUN_REQUEST: Final = "State.RunRequest"
 RUNS_MAX: Final = 10
 BEGUN: Final = "begun"
 """The word in LastRun for a run in progress."""
+TASK_RUNNING: Final = "task-running"
+"""The code of warnings and refusals that are due to a run in progress."""
 NOT_PARALLEL: Final = "A Scheduled Task runs on one node, so it cannot be in a parallel group. Give it its own group."
 
 

@@ -15,6 +15,7 @@ from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
 from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
+from clussvc.model.resources.task_runs import TASK_RUNNING
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
@@ -57,10 +58,12 @@ def _plan(cluster: Planner, kind: str, name: str, step_limit_s: float | None) ->
     if instances:
         return _plan_instances(cluster, kind, row, group, instances)
     changes = [_restart_of(kind, name)]
+    cautions = _cautions(cluster, changes)
     return Plan(
         description=f"restart of {kind} '{name}'",
         steps=[(restart_alone, {"kind": kind, "name": name, "group": group})],
-        risks=_risks(cluster, changes),
+        risks=_risks(cautions),
+        warnings=[caution["text"] for caution in cautions if caution["code"] == TASK_RUNNING and not caution["risky"]],
         changes=changes,
     )
 
@@ -99,7 +102,7 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         if cluster.is_preview:
             own = [*(replicas.move_away(cluster, user) for user in instance["move_first"]), _restart_of(kind, name)]
             changes += own
-            risks += _risks(cluster, own)
+            risks += _risks(_cautions(cluster, own))
     return Plan(
         description=f"rolling restart of {kind} '{row['name']}'",
         steps=steps,
@@ -143,11 +146,14 @@ def _plan_together(cluster: Planner, joint: Sequence[Row]) -> dict[str, Any]:
     return {"resources": groups, "announcement": announcement}
 
 
-def _risks(cluster: Planner, changes: Sequence[Change]) -> list[str]:
+def _risks(cautions: Sequence[Row]) -> list[str]:
+    return [caution["text"] for caution in cautions if caution["risky"]]
+
+
+def _cautions(cluster: Planner, changes: Sequence[Change]) -> list[Row]:
     if cluster.is_preview:
         with contextlib.suppress(Failed):  # The change itself is refused for the same reason, in its own words.
-            warnings = cluster.call(api.configuration.suppose([*changes]))["impact"]["warnings"]
-            return [warning["text"] for warning in warnings if warning["risky"]]
+            return list(cluster.call(api.configuration.suppose([*changes]))["impact"]["warnings"])
     return []
 
 

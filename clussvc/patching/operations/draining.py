@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.compat.win32 import Win32
+from clussvc.model.resources.task_runs import TASK_RUNNING
 from clussvc.model.suggestions import command
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, WaitState
@@ -31,16 +32,23 @@ def obstacles(patch: PatchRun, *, reboots: bool) -> list[str]:
 def require_spare(patch: PatchRun, *, reboots: bool) -> None:
     """Wait until the cluster can spare the node. Raises Failed."""
     limit_s = min(OBSTACLE_WAIT_S, patch.limits.health_timeout_s)
-    until_s = patch.run.now_s() + limit_s
+    began_s = patch.run.now_s()
     while True:
         reasons = obstacles(patch, reboots=reboots)
         if not reasons:
             return
-        if patch.run.now_s() >= until_s:
+        if patch.run.now_s() - began_s >= limit_s and _awaits_task(patch, reboots=reboots):
+            limit_s = patch.limits.health_timeout_s
+        if patch.run.now_s() - began_s >= limit_s:
             problem = f"The cluster cannot spare {patch.node}. {joined(reasons)}"
             raise Failed(Win32.INVALID_STATE, problem, "cannot-spare-node")
         patch.announce_wait(limit_s, f"until the cluster can spare it. {reasons[0].rstrip('.')}")
         patch.run.sleep(OBSTACLE_POLL_S)
+
+
+def _awaits_task(patch: PatchRun, *, reboots: bool) -> bool:
+    """Return whether the run of a scheduled task is an obstacle. It ends by itself, so it is worth a longer wait."""
+    return any(row["code"] == TASK_RUNNING for row in patch.run.call(api.patch.obstacles(patch.node, reboots)))
 
 
 def empty(patch: PatchRun) -> None:

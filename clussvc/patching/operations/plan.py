@@ -74,7 +74,7 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         steps=[*turns, (steps.confirm_groups, None)],
         state=stored_state.encode(state, {}),
         risks=risks,
-        warnings=list(_warnings(rows, limits)),
+        warnings=[*_warnings(rows, limits), *outlook.get("task_warnings", ())],
         details={"nodes": rows, "groups": outlook["groups"], "reboot": limits.reboot.value},
     )
 

@@ -1,7 +1,8 @@
 """Cron schedules: five crontab fields, a nickname such as ``@daily``, or ``every 15m``.
 
 APScheduler computes the times, but its crontab parser is not used. It counts weekdays from Monday and requires both the
-day and the weekday to match, whereas cron counts from Sunday and accepts either.
+day and the weekday to match, whereas cron counts from Sunday and accepts either. It is given wall-clock times
+without a zone, because it loses a run that daylight saving time has shifted.
 """
 
 from __future__ import annotations
@@ -9,9 +10,9 @@ from __future__ import annotations
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
-from zoneinfo import ZoneInfo
 
 from clussvc.model.user_input import units
+from clussvc.model.user_input.time_zones import find_zone
 
 WEEKDAYS: Final = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
 MONTHS: Final = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
@@ -26,6 +27,7 @@ NICKNAMES: Final = {
 }
 ORIGIN: Final = datetime(2000, 1, 1, tzinfo=UTC)
 """The origin of intervals, the same on every node."""
+CLOCK_CHANGE_MAX: Final = timedelta(hours=3)
 
 
 class CronSchedule:
@@ -36,10 +38,9 @@ class CronSchedule:
         from apscheduler.triggers.cron import CronTrigger
         from apscheduler.triggers.interval import IntervalTrigger
 
-        try:
-            timezone = UTC if zone == "UTC" else ZoneInfo(zone)
-        except (KeyError, ValueError, OSError):
-            raise ValueError(f"there is no time zone {zone!r}; name one such as Europe/Berlin") from None
+        timezone = find_zone(zone)
+        if timezone is None:
+            raise ValueError(f"there is no time zone {zone!r}; name one such as Europe/Berlin")
         text = text.strip().lower()
         fields = NICKNAMES.get(text, text).split()
         self._triggers: list[Any] = []
@@ -59,20 +60,41 @@ class CronSchedule:
                     "month": _numbers(months, "months", 1, 12),
                     "day_of_week": _weekday_names(weekdays),
                 }
-                self._triggers.append(CronTrigger(timezone=timezone, **when))
+                self._triggers.append(CronTrigger(timezone=UTC, **when))
         else:
             raise ValueError("write five fields as in a crontab ('30 2 * * *'), '@daily', or 'every 15m'")
+        self._zone = UTC if every else timezone
         self._daily = not every and "*" not in fields[1]
         self.after(ORIGIN)
 
     def after(self, moment: datetime) -> datetime:
-        """Return the first due time after ``moment``. A time of day that occurs twice when DST ends is due once."""
-        found = [each.get_next_fire_time(None, moment + timedelta(milliseconds=1)) for each in self._triggers]
-        first: datetime | None = min(filter(None, found), key=datetime.timestamp, default=None)
+        """Return the first due time after ``moment``.
+
+        A time of day that DST skips is due as much later as the clocks advance. One that occurs twice is due once.
+        """
+        wall = moment.astimezone(UTC) + min(self._offsets_around(moment))
+        due: list[datetime] = []
+        # Around a change of the clocks, a later time of day can be the earlier moment.
+        while not due or wall < min(due) + max(self._offsets_around(min(due))):
+            wall = self._next_wall_time(wall)
+            due += [candidate for candidate in self._moments_of(wall) if candidate > moment]
+        return min(due)
+
+    def _offsets_around(self, moment: datetime) -> list[timedelta]:
+        ends = (moment - CLOCK_CHANGE_MAX, moment + CLOCK_CHANGE_MAX)
+        return [end.astimezone(self._zone).utcoffset() or timedelta() for end in ends]
+
+    def _next_wall_time(self, wall: datetime) -> datetime:
+        times = [trigger.get_next_fire_time(None, wall + timedelta(milliseconds=1)) for trigger in self._triggers]
+        first: datetime | None = min(filter(None, times), default=None)
         if first is None:
             raise ValueError("there is no such day")
-        again = self._daily and first.utcoffset() != first.replace(fold=0).utcoffset()
-        return self.after(first.astimezone(UTC)) if again else first.astimezone(UTC)
+        return first
+
+    def _moments_of(self, wall: datetime) -> list[datetime]:
+        first = wall.replace(tzinfo=self._zone, fold=0).astimezone(UTC)
+        second = wall.replace(tzinfo=self._zone, fold=1).astimezone(UTC)
+        return [first, second] if second > first and not self._daily else [first]
 
 
 def _numbers(field: str, unit: str, low: int, high: int) -> str:

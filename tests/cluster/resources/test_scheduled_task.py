@@ -26,3 +26,35 @@ def test_a_task_follows_its_group(cluster):
     assert len(set(begun)) == len(begun) >= len(runs.read_text().split())
     cluster.command("res", "Task", "/delete")
     cluster.command("group", "TASKS", "/delete")
+
+
+def test_a_run_outlasts_a_deployment_and_a_move(cluster):
+    first, second, _ = cluster.lab.nodes
+    gate = cluster.lab.directory / "task-gate"
+    command = f"CommandLine=sh -c 'until [ -e {gate} ]; do sleep 0.1; done; exit $STATUS'"
+    values = (command, "Schedule=every 99999d", "Environment=STATUS=3")
+
+    def run(*words, exits=0):
+        result = first.cluster(*words, timeout_s=90)
+        assert result.returncode == exits, result.stdout + result.stderr
+        return result.stdout + result.stderr
+
+    def task():
+        return cluster.query("task", "Job", "/show", on=first)[0]
+
+    run("group", "create", "JOBS", "--node", first.name)
+    run("resource", "create", "Job", "--group", "JOBS", "--type", "Scheduled Task", *values)
+    run("group", "start", "JOBS", "--wait")
+    run("task", "run", "Job")
+    wait_until(lambda: task()["running"], "the task runs")
+    assert "finishes with the previous values" in run("deploy", "Job", "Environment=STATUS=0", "--min-healthy", "0")
+    run("group", "move", "JOBS", second.name, "--no-wait")
+    wait_until(lambda: task()["state"] == "Offline Pending", "the stop waits")
+    gate.touch()
+    wait_until(lambda: task()["state"] == "Online", "the task has moved")
+    assert "exit status 3" in run("status", "JOBS", "--check", exits=3)
+    assert "succeeded" in run("task", "run", "Job", "--wait")
+    run("status", "JOBS", "--check")
+
+    assert [(past["node"], past["exit_status"]) for past in task()["runs"]] == [(second.name, 0), (first.name, 3)]
+    run("group", "delete", "JOBS", "--force")

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from datetime import UTC, datetime, tzinfo
+from datetime import UTC, datetime
 from typing import Any
-from zoneinfo import ZoneInfo
 
 from clussvc.model.resources.task_runs import Outcome
 from clussvc.model.suggestions import command
 from clussvc.model.user_input import units
+from clussvc.model.user_input.time_zones import find_zone
 from clussvc.resources.types.task import requests
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, query
@@ -121,9 +121,5 @@ def _time(task: Row, at_ms: int | None) -> str:
     """Format a time in the task's time zone, or in UTC if this machine does not know that."""
     if at_ms is None:
         return ""
-    zone: tzinfo
-    try:
-        zone = ZoneInfo(task["time_zone"])
-    except (KeyError, ValueError, OSError):
-        zone = UTC
+    zone = find_zone(task["time_zone"]) or UTC
     return f"{datetime.fromtimestamp(at_ms / 1_000, zone):%Y-%m-%d %H:%M:%S %Z}"

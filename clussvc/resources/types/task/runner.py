@@ -205,13 +205,13 @@ class Runner:
 
     def _store(self) -> None:
         """Wait until the cluster has stored the record, or the runner is aborted. Raises ClusterError."""
-        texts = self._publish()
+        self._resource.wait_until(self._is_stored, limit_ms=STORE_TIMEOUT_MS, every_ms=20)
 
-        def is_recorded() -> bool:
-            properties = self._resource.properties
-            return self._aborted.is_set() or all(properties.latest(name) == text for name, text in texts.items())
-
-        self._resource.wait_until(is_recorded, limit_ms=STORE_TIMEOUT_MS, every_ms=20)
+    def _is_stored(self) -> bool:
+        if self._aborted.is_set():
+            return True
+        texts = self._publish()  # Again each time, in case a former owner's delayed record has replaced it.
+        return all(self._resource.properties.latest(name) == text for name, text in texts.items())
 
 
 def _now_ms() -> int:

@@ -21,21 +21,19 @@ def due_ms(record: TaskRecord) -> int:
 def with_schedule(record: TaskRecord, values: Mapping[str, PropertyValue], now_ms: int) -> TaskRecord:
     """Return the record under the configured schedule. Raises ValueError.
 
-    A new schedule applies from now. A missed run stays due only if the old and the new schedule both call for one.
+    A new schedule applies from now. If the old one has missed a run, the times of the new one count that are closer
+    to that run than to the previous one.
     """
     updated = replace(record, schedule=str(values["Schedule"]).strip(), time_zone=str(values["TimeZone"]).strip())
     if record.since_ms is None:
         return replace(updated, since_ms=now_ms)
-    if updated == record or not record.schedule or _is_overdue(record, now_ms):
+    if updated == record or not record.schedule:
         return updated
-    return replace(updated, since_ms=now_ms)
-
-
-def _is_overdue(record: TaskRecord, now_ms: int) -> bool:
     try:
-        return due_ms(record) <= now_ms
+        missed_ms = due_ms(record)
     except ValueError:  # This node does not know the former time zone.
-        return False
+        return replace(updated, since_ms=now_ms)
+    return replace(updated, since_ms=(record.since_ms + missed_ms) // 2 if missed_ms <= now_ms else now_ms)
 
 
 @lru_cache(maxsize=1_024)

@@ -735,3 +735,17 @@ def test_resource_reconfigured_during_its_last_attempt_is_retried_soon() -> None
     assert bench.step() + bench.fails("app") + bench.offline("app") == ["terminate app"]
     bench.now_ms += 100
     assert bench.step() == ["online app"]
+
+
+def test_a_leaving_group_serves_until_the_run_of_its_task_has_finished() -> None:
+    running = {"LastRun": "2026-01-01T00:00:00+00:00 begun"}
+    app = Resource(id=ResourceId("app"), name="app", type="Generic Application", group=SQL, persistent_state=True)
+    task = replace(app, id=ResourceId("task"), name="task", type="Scheduled Task", private=running)
+    bench = Bench(app, task, replace(app, id=ResourceId("top"), name="top", depends_on=(task.id,)))
+    bench.step()
+    bench.online("app", "task", "top")
+    bench.group = replace(bench.group, move=Move(to=N2, cause=MoveCause.ADMIN, because=""))
+
+    assert ["offline top"] == bench.step()
+    assert ["offline task"] == bench.report("top", ResourceState.OFFLINE)
+    assert ["offline app"] == bench.report("task", ResourceState.OFFLINE)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 import pytest
 
 from clussvc.groups.planning.failover_policy import (
@@ -147,3 +149,22 @@ def test_no_failback_to_a_preferred_owner_that_is_not_a_possible_owner() -> None
     sql = group("SQL", 2, 1, auto_failback=True, homecoming=True)
 
     assert failback_target(cluster(sql, resource("APP", "SQL", 2, 3))) is None
+
+
+@pytest.mark.parametrize(
+    ("now", "end_h", "opens"),
+    [
+        ("2026-01-10T12:07", 4, "2026-01-11T01:00"),
+        ("2026-07-10T12:07", 4, "2026-07-11T00:00"),
+        ("2026-03-28T12:07", 4, "2026-03-29T01:00"),
+        ("2026-03-28T02:07", 3, "2026-03-30T00:00"),
+        ("2026-10-24T12:07", 3, "2026-10-25T00:00"),
+    ],
+)
+def test_a_failback_window_follows_daylight_saving_time(now: str, end_h: int, opens: str) -> None:
+    config = Config(cluster=cluster().cluster, name="C", utc_offset_min=60, time_zone="Europe/Berlin")
+    sql = group("SQL", 2, failback_window_start_h=2, failback_window_end_h=end_h)
+
+    at_ms = next_opening_ms(config, sql, int(datetime.fromisoformat(f"{now}Z").timestamp()) * 1_000)
+
+    assert at_ms == datetime.fromisoformat(f"{opens}Z").timestamp() * 1_000

@@ -31,7 +31,7 @@ const MAINTENANCE_TIMES = [
   ["24h", "24 hours"],
   ["7d", "7 days"],
 ];
-const ALWAYS_SHOWN = ["Description", "TimingProfile", "UtcOffsetMinutes", "FencingRequired", "DynamicVotes"];
+const ALWAYS_SHOWN = ["Description", "TimingProfile", "TimeZone", "FencingRequired", "DynamicVotes"];
 const RELEASES_GAP_MS = 5_000;
 
 const editButton = (subject, edit) => may("administrator") && button("Edit", edit, { icon: "edit", subject });

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import time
 from dataclasses import replace
 from datetime import datetime
 
 import pytest
 
-from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, TerminateResource
-from clussvc.model.states import ResourceState
+from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, TakeOffline, TerminateResource
+from clussvc.model.resources.task_runs import RUN_REQUEST, RUNS, TaskRecord
+from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.application.scheduled_task import ScheduledTask
+from clussvc.resources.types.application.settings import unenforceable_limits
 from tests.adapters.resources.conftest import alive, read_pid, spec
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
 
@@ -22,11 +25,12 @@ RARELY = "every 99999d"
 
 
 class Task:
-    def __init__(self, driver, folder, then="true", **values):
+    def __init__(self, driver, folder, then="true", level=3, **values):
         self.driver, self.file = driver, folder / "runs"
         self.file.touch()
         given = {"CommandLine": f"sh -c 'echo $$ >>{self.file}; {then}'", "Schedule": RARELY, **values}
         self.spec = spec("task", "Scheduled Task", **complete_private(ScheduledTask.info, given))
+        self.spec = replace(self.spec, level=level)
         self.start()
 
     def start(self):
@@ -40,9 +44,19 @@ class Task:
     def notes(self, *outcomes):
         for outcome in outcomes:
             said = self.driver.wait(PropertyChanged)
+            if said.name == RUNS:
+                self.change(**{RUNS: said.value})
+                said = self.driver.wait(PropertyChanged)
             assert outcome in said.value
-            self.spec = replace(self.spec, private={**self.spec.private, said.name: said.value})
-            self.driver.send(OpenResource(spec=self.spec))
+            self.change(LastRun=said.value)
+
+    def change(self, **values):
+        self.spec = replace(self.spec, private={**self.spec.private, **values})
+        self.driver.send(OpenResource(spec=self.spec))
+
+    def take_offline(self, reason):
+        self.driver.send(TakeOffline(resource="task", epoch=1, reason=reason))
+        self.driver.wait_state(self.spec, ResourceState.OFFLINE_PENDING)
 
     @property
     def runs(self):
@@ -131,3 +145,63 @@ def test_a_run_continues_after_a_suspension_that_outlasts_its_time_limit(driver,
     assert ResourceState.ONLINE is driver.resume(task.spec).state
     task.notes("succeeded")
     assert task.runs == 1
+
+
+def test_a_run_finishes_with_its_values_and_the_next_one_gets_the_new_ones(driver, tmp_path):
+    script = f"until [ -e {tmp_path}/gate ]; do sleep 0.02; done; exit $STATUS"
+    task = Task(driver, tmp_path, script, level=4, LastRun=LONG_AGO, Environment=("STATUS=3",))
+    task.notes("begun")
+    read_pid(task.file)
+    task.change(Environment=("STATUS=0",))
+    (tmp_path / "gate").touch()
+    task.notes("exit status 3")
+    task.change(**{RUN_REQUEST: 1})
+    task.notes("begun", "succeeded")
+
+    assert [(run.request, run.exit_status) for run in TaskRecord.of(task.spec.private).runs[:2]] == [(1, 0), (0, 3)]
+
+
+@pytest.mark.parametrize("reason", [reason for reason in StateChangeReason if reason.is_planned])
+def test_a_planned_stop_lets_a_run_finish(driver, tmp_path, reason):
+    task = Task(driver, tmp_path, "sleep 0.5", level=4, LastRun=LONG_AGO)
+    task.notes("begun")
+    task.take_offline(reason)
+    task.notes("succeeded")
+    driver.wait_state(task.spec, ResourceState.OFFLINE)
+
+
+@pytest.mark.parametrize(("reason", "timeout_s"), [(StateChangeReason.MOVE, 1), (StateChangeReason.FAILOVER, 1_000)])
+def test_a_run_is_interrupted_at_the_stop_timeout_or_by_a_failover(driver, tmp_path, reason, timeout_s):
+    task = Task(driver, tmp_path, "sleep 1000", level=4, LastRun=LONG_AGO, StopTimeout=timeout_s)
+    task.notes("begun")
+    pid = read_pid(task.file)
+    task.take_offline(reason)
+    driver.wait_state(task.spec, ResourceState.OFFLINE)
+    assert not alive(pid)
+    task.start()
+    task.notes("interrupted")
+
+
+def test_the_delayed_record_of_a_former_owner_is_replaced(driver, tmp_path):
+    task = Task(driver, tmp_path, level=4, LastRun=LONG_AGO)
+    task.notes("begun", "succeeded")
+    task.change(**{RUN_REQUEST: 1})
+    task.notes("begun")
+    stale = task.spec.private[RUNS]
+    task.notes("succeeded")
+    present = task.spec.private[RUNS]
+    task.change(**{RUNS: stale})
+
+    assert driver.wait(PropertyChanged).value == present
+
+
+def test_the_memory_limit_holds_for_every_run(driver, tmp_path):
+    if os.geteuid() or unenforceable_limits({"MemoryLimit": 16}):
+        pytest.skip("needs root and the memory controller")
+    script = "dd if=/dev/zero of=/dev/null bs=64M count=1"
+    task = Task(driver, tmp_path, script, level=4, LastRun=LONG_AGO, MemoryLimit=16)
+    task.notes("begun", "failed")
+    task.change(**{RUN_REQUEST: 1})
+    task.notes("begun", "failed")
+
+    assert {run.exit_status for run in TaskRecord.of(task.spec.private).runs[:2]} <= {137, -9}
