@@ -22,7 +22,7 @@ def task_notes(before: Config, after: Config) -> Iterator[str]:
 
 
 def _stops_with_a_provider(before: Config, after: Config, task: Resource) -> bool:
-    members = before.resources_of(task.group)
+    members = list(before.resources_of(task.group))
     stopped = {member.id for member in members if _stops(before, after, member)}
     groups = [group for group in firm_providers(before, before.groups[task.group]) if not group.parallel]
     providers = (provider for group in groups for provider in before.resources_of(group.id))

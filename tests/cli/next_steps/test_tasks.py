@@ -107,3 +107,12 @@ def test_the_time_zone_of_the_cluster_is_checked(user):
     assert not user.access.config().time_zone
     user.run("cluster config set TimeZone=Europe/Berlin")
     assert "no effect while TimeZone is set" in output(user, "config set UtcOffsetMinutes=60")
+
+
+def test_a_deployment_that_restarts_a_provider_names_the_run(user):
+    user.run("cluster resource create App --group JOBS --type 'Generic Application' CommandLine=true")
+    user.run("cluster group start JOBS")
+    record_run(user)
+    assert "Task Job" not in output(user, "deploy App CommandLine=false --dry-run")
+    user.run("cluster res Job /adddep:App")
+    assert "Its stop waits" in output(user, "deploy App CommandLine=false --dry-run")
