@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
+from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
+from clussvc.model.errors import ClusterError
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values, yaml_file
@@ -185,7 +187,7 @@ def _deploy(session: Session, start: Start) -> Screen:
     if details["values"]:
         session.progress(render.printable("\n".join(preview.difference(session, details["values"]))) + "\n")
     session.tolerates_kills = True
-    return commands.operation.run(session, start, lambda row: _deployed(row, details))
+    return commands.operation.run(session, start, lambda row: _deployed(session, row, details))
 
 
 def _dry_run(session: Session, planned: OperationPreview) -> Screen:
@@ -202,8 +204,22 @@ def _dry_run(session: Session, planned: OperationPreview) -> Screen:
     return Screen(text=text, data={**planned, **details, "done": text})
 
 
-def _deployed(row: OperationRow, details: Mapping[str, Any]) -> Screen:
+def _print_warnings(session: Session, groups: Collection[str]) -> None:
+    """Print what the deployed resources warn of, such as a check that passes only by a redirect."""
+    try:
+        resources = session.call(api.resource.status())
+    except (ClusterError, CommandRefused):
+        return  # The deployment has succeeded, and the exit code must say so.
+    for resource in resources:
+        if resource["group"] in groups:
+            texts = [text for row in resource["instances"] or [resource] for text in row.get("warnings", ())]
+            for text in dict.fromkeys(texts):
+                session.print_warning(render.printable(f"Warning: {resource['name']}: {text.rstrip('.')}."))
+
+
+def _deployed(session: Session, row: OperationRow, details: Mapping[str, Any]) -> Screen:
     revisions = row["result"].get("revisions", {})
+    _print_warnings(session, revisions)
     lines = [f"Revision {number} of group '{group}' is deployed." for group, number in revisions.items()]
     data = {**row, "changed": bool(revisions), "revisions": revisions, "values": details["values"]}
     return Screen(text="\n".join(lines) or "Nothing needs to be changed, so nothing was restarted.", data=data)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import ReportStops
+from clussvc.global_update.updates import ReportStops, SetResourceWarning
 from clussvc.operations.cluster import WaitState
 from cluster_cli.verbs.aliases import expand
 from tests.operations.harness import run_command
@@ -117,6 +117,21 @@ def test_a_kill_of_the_old_release_is_a_warning(tmp_path):
     assert result.exit_code == 0
     assert "Warning: Resource App was killed" in result.stderr
     assert "raise StopTimeout" in result.stderr
+
+
+def test_a_deployment_prints_a_warning_of_its_instances_once(tmp_path):
+    access = Releases()
+    file = tmp_path / "web.yaml"
+    file.write_text(json.dumps(web(more={"Front": program("/front")}, MinHealthyTime=0)))
+    with AdminServer(access, tmp_path / "s"):
+        run_command(tmp_path, "deploy", str(file))
+        for name in ("Front#1", "Front#2"):
+            front = access.config().resource_named(name)
+            node = access.config().groups[front.group].owned
+            access.execute(SetResourceWarning(resource=front.id, node=node, key="redirect", text="it redirects"))
+        result = run_command(tmp_path, "deploy", "App", "CommandLine=/v2")
+
+    assert (result.exit_code, result.stderr.count("Warning: Front: it redirects.")) == (0, 1)
 
 
 def test_a_restart_that_waits_watches_the_program_like_a_start(cluster, monkeypatch):

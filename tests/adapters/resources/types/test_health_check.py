@@ -64,6 +64,8 @@ def scripted(site, statuses, **values):
         ("tcp", "80", {"ExpectText": "ok"}, "ExpectText applies only to Kind=http"),
         ("http", "127.0.0.1/health", {}, "give a URL"),
         ("http", "http://me:secret@localhost/", {}, "give a URL"),
+        ("http", "http://localhost/", {"CheckHeaders": ("Host",)}, "Name: value"),
+        ("tcp", "80", {"CheckHeaders": ("Host: a",)}, "only to Kind=http"),
         ("http", "http://localhost/", {"ExpectStatus": "299-200"}, "give HTTP statuses"),
         ("http", "http://localhost/", {"HostName": "a\r\nb"}, "give a name"),
         ("ping", "gateway", {}, "IP addresses"),
