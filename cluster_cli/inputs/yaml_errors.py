@@ -10,7 +10,7 @@ import yaml
 ODD_SPACE: Final = re.compile(r"^[ -]*[\u00a0\u2007\u202f]|^[^:#'\"]*:[\u00a0\u2007\u202f]")
 _NO_BREAK: Final = "it has a no-break space, as text copied from a web page does; type an ordinary space"
 _REMEDIES: Final = {
-    "escape|hexdecimal|hexadecimal": "put a value with backslashes in single quotes",
+    "escape|hexa?decimal": "put a value with backslashes in single quotes",
     "quoted scalar": "close the quote that opens in line {start}",
     "undefined alias": "define the anchor with & above this line, or quote a value that starts with *",
     "duplicate anchor": "rename one of the two anchors",

@@ -34,14 +34,14 @@ groups:
     [
         ("User", "Usr", 2, "Property Usr of resource"),
         ("User", "Uzer", 2, "you may mean User"),
-        ("groups", "grups", 3, "you may mean groups"),
+        ("groups", "grouxs", 3, "you may mean groups"),
         ("Owners: []", "Owners: [NOWHERE]", 5, "unknown node"),
-        ("Application", "Aplication", 8, "mean 'Generic Application'"),
-        ("cies: []", "cies: [NWE]", 9, "mean 'NEW'"),
-        ("Threshold", "Treshold", 10, "RestartThreshold"),
-        ("Dependencies", "Dependancies", 9, "Dependencies"),
+        ("Application", "Axplication", 8, "mean 'Generic Application'"),
+        ("cies: []", "cies: [NEX]", 9, "mean 'NEW'"),
+        ("Threshold", "Threxhold", 10, "RestartThreshold"),
+        ("Dependencies", "Dependxncies", 9, "Dependencies"),
         ("PreferredOwners", "PreferedOwners", 5, "PreferredOwners"),
-        ("Resources", "Resorces", 6, "Resources"),
+        ("Resources", "Resourxes", 6, "Resources"),
         ("Type", "Typ", 8, "you may mean Type"),
         ("Parameters", "Parameter", 11, "you may mean Parameters"),
         ("C: d", "C-: d", 14, "only letters"),
@@ -54,7 +54,7 @@ groups:
     ],
 )
 def test_a_refusal_has_the_line_and_no_advice_about_the_shell(cluster, old, new, line, problem):
-    error = apply(cluster, FILE.replace(old, new), status=4 if new in ("Aplication", "cies: [NWE]") else 2)
+    error = apply(cluster, FILE.replace(old, new), status=4 if new in ("Axplication", "cies: [NEX]") else 2)
     assert f", line {line}: " in error and problem in error and "shell" not in error
 
 

@@ -21,11 +21,12 @@ from clussvc.model.resources.failures import is_timeout
 from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK
 from clussvc.resources.sdk.output_tail import with_output
+from clussvc.resources.types.application.http_options import STATUSES
 from clussvc.resources.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of
-from clussvc.resources.types.health.remote import HttpCheck, TcpCheck, parse_statuses
+from clussvc.resources.types.health.remote import HttpCheck, TcpCheck
 
 INTERVAL_MS: Final = 2_000
 TIMEOUT_MS: Final = 3_000
@@ -38,7 +39,6 @@ REPORT_EVERY_S: Final = 0.5
 REWORD_AFTER_S: Final = 5.0
 """Each new description of the wait becomes an entry in the replicated log."""
 
-STATUSES: Final = "200-399"
 REDIRECTS: Final = (301, 302, 303, 307, 308)
 ALIVE_STATUSES: Final = (401, 403, 429)
 ALIVE_EXITS: Final = (os.EX_TEMPFAIL, os.EX_NOPERM)
@@ -92,13 +92,6 @@ def parse_check(values: Values, name: str) -> Check | None:
         return _ProgramCommand(given) if target else None
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None
-
-
-def check_http_options(values: Values) -> None:
-    """Raise ValueError if CheckHeaders or CheckStatus is malformed."""
-    headers_of(values)
-    if not parse_statuses(str(values.get("CheckStatus") or STATUSES)):
-        raise ValueError(f"CheckStatus is {values['CheckStatus']!r}; give HTTP statuses such as 200 or 200-299,401")
 
 
 def check_commands(values: Values) -> list[list[str]]:

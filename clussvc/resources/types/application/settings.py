@@ -25,6 +25,7 @@ from clussvc.model.user_input.programs import (
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.application import checks
+from clussvc.resources.types.application.http_options import STATUSES, check_http_options
 from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.base import Resource, values_of
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS
@@ -79,7 +80,7 @@ SHARED_PROPERTIES: Final = (
     PropertyInfo(
         name="CheckStatus",
         kind="S",
-        doc=f"The statuses that pass an HTTP check, such as 200,204. If unset: {checks.STATUSES}.",
+        doc=f"The statuses that pass an HTTP check, such as 200,204. If unset: {STATUSES}.",
         level=4,
     ),
     _number("CheckFailures", 1, 1_000, f"Consecutive failed attempts that fail a check. If unset: {checks.FAILURES}."),
@@ -210,7 +211,7 @@ def problems_in(values: Values) -> Iterator[str]:
         lambda: cpu_percent(values),
         lambda: checks.parse_check(values, READINESS_CHECK),
         lambda: checks.parse_check(values, LIVENESS_CHECK),
-        lambda: checks.check_http_options(values),
+        lambda: check_http_options(values),
         lambda: _check_files(values),
         lambda: _check_hooks(values),
     ):

@@ -30,7 +30,7 @@ def test_files_that_worked_keep_their_meaning_and_get_a_note():
 
 
 def test_an_unused_variable_gets_a_note():
-    assert "does not use RELAESE" in from_text(HEAD + "X: ${RELEASE:-1}", {"RELAESE": "2"}).notes[0]
+    assert "does not use RELEAXE" in from_text(HEAD + "X: ${RELEASE:-1}", {"RELEAXE": "2"}).notes[0]
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,7 @@ def test_sources_are_read_and_not_expanded(name, text, value):
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("X: ${RELAESE}", "line 6: .*you may mean RELEASE"),
+        ("X: ${RELEAXE}", "line 6: .*you may mean RELEASE"),
         ("X: |\n      a\n      ${PATH}", "line 8: the variable PATH has no value"),
         ("X: ${EMPTY}", "line 6: .*is empty"),
         ("X: ${RELEASE%.*}", "line 6: write a variable as"),
