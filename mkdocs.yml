@@ -130,6 +130,7 @@ nav:
           - operations/changing-properties.md
           - operations/configuration-as-code.md
           - operations/deployments.md
+          - operations/pipelines.md
           - operations/operations.md
           - how-to/ansible.md
       - Maintaining nodes:

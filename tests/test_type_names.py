@@ -39,6 +39,8 @@ MAY_NAME_TYPES = (
     "cluster_cli.nlb",
     # The cluster's own address and name are resources of fixed types, as in MSCS.
     "clussvc.model.resources.cluster_address",
+    # What a deploy token may change is decided in one place, so that no type can grant itself more.
+    "clussvc.deployment.handler.access",
     # The public interface offers Leadership as a base class.
     "clussvc.plugin.replication",
 )

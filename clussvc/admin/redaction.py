@@ -141,9 +141,10 @@ class UnprivilegedAccess:
     cannot confirm a guess. No checker, script or fence agent is run with the caller's values, because they run as root.
     """
 
-    def __init__(self, access: ClusterAccess) -> None:
+    def __init__(self, access: ClusterAccess, config: Config | None = None) -> None:
+        """``config`` is for a caller that decides itself which secrets to replace."""
         self._access = access
-        self._config = with_placeholder_secrets(access.config(), secrets.token_hex(16))
+        self._config = config or with_placeholder_secrets(access.config(), secrets.token_hex(16))
 
     def config(self) -> Config:
         """Return the configuration without its secrets."""

@@ -19,7 +19,7 @@ from urllib.parse import unquote
 
 from clussvc.api.support.roles import Role as Role
 from clussvc.api.support.roles import find_role as find_role
-from clussvc.model.security.api_tokens import ApiToken, find_token
+from clussvc.model.security.api_tokens import DEPLOY_ROLE, ApiToken, find_token
 
 OPERATORS_GROUP = "clussvc"
 LINK_S = 300
@@ -50,6 +50,14 @@ class Caller:
     over_http: bool = False
     operation: int = 0
     """The number of the operation whose step makes the request; 0 for a client."""
+    deploys: frozenset[str] | None = None
+    """For a deploy token and its operations, the ids of the groups; see :mod:`clussvc.admin.checks.deploy_tokens`."""
+
+    @property
+    def role_word(self) -> str:
+        """The role as it is shown, and stored with an operation."""
+        assert self.role is not None
+        return self.role.word if self.deploys is None else DEPLOY_ROLE
 
 
 def caller_by_uid(uid: int, gid: int) -> Caller:
@@ -65,7 +73,11 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
 
 
 def on_behalf(
-    caller: Caller, behalf: object, of_session: Callable[[str], Caller | None], tokens: Iterable[ApiToken] = ()
+    caller: Caller,
+    behalf: object,
+    of_session: Callable[[str], Caller | None],
+    tokens: Iterable[ApiToken] = (),
+    token_groups: Mapping[str, Iterable[str]] | None = None,
 ) -> Caller:
     """Return the user on whose behalf a local administrator, such as the web console, makes a call.
 
@@ -84,7 +96,10 @@ def on_behalf(
             token = find_token(tokens, digest)
             if token is None:
                 return holder
-            return replace(holder, who=token.holder, role=find_role(token.role), ends_ms=token.expires_ms)
+            holder = replace(holder, who=token.holder, ends_ms=token.expires_ms)
+            if token.role == DEPLOY_ROLE and token_groups:
+                return replace(holder, role=Role.READ_ONLY, deploys=frozenset(token_groups.get(token.name, ())))
+            return replace(holder, role=find_role(token.role))
         case {
             "certificate": str(pem),
             "who": str(who),

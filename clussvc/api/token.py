@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 OBJECT: Final = ApiObject("Token")
 
 DEFAULT_VALID_S: Final = 90 * 86_400
+DEPLOY_TOKEN_LEVEL: Final = 4
 
 
 @OBJECT.query(Role.ADMINISTRATOR)
@@ -21,9 +22,11 @@ def status() -> list[TokenStatus]:
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")
-def create(name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "") -> NewToken:
+def create(
+    name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "", groups: list[str] | None = None
+) -> NewToken:
     """Create an API token that is valid on every node, by default for 90 days. The cluster stores only a hash, so
-    the ``token`` is returned once.
+    the ``token`` is returned once. The role ``deploy`` needs the ``groups`` that the token may deploy.
     """
 
 

@@ -49,14 +49,18 @@ def history(name: str) -> list[RevisionRow]:
     """Return the revisions of a group, oldest first, each with what it changed. Secrets are masked."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(nature="action")
 def compare(source: Source) -> Comparison:
-    """Return what a deployment would change, and its plan for each group."""
+    """Return what a deployment would change, and its plan for each group. For a lower role than administrator, a given
+    secret always counts as changed.
+    """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(nature="action")
 def preflight(source: Source, groups: list[GroupPlan], node: str | None = None) -> Preflight:
-    """Check on one possible owner or on all whether the resources could start with the new values."""
+    """Check on one possible owner or on all whether the resources could start with the new values. For a lower role
+    than administrator, nothing is checked.
+    """
 
 
 @OBJECT.query(Role.OPERATOR, nature="action")

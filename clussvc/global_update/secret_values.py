@@ -104,11 +104,7 @@ def with_placeholder_secrets(config: Config, token: str) -> Config:
     """
 
     def private(holder: Holder) -> dict[str, PropertyValue]:
-        whole = wholly_secret(config, holder)
-        return {
-            name: _placeholder(value, token) if name in whole else masked_value(value, token)
-            for name, value in holder.private.items()
-        }
+        return with_placeholders(holder.private, wholly_secret(config, holder), token)
 
     def one(holder: Any) -> Any:
         return holder if (values := private(holder)) == holder.private else replace(holder, private=values)
@@ -128,6 +124,16 @@ def with_placeholder_secrets(config: Config, token: str) -> Config:
         quorum=replace(config.quorum, device=shown_quorum_path(config, token)),
         witness_credential=config.witness_credential and token,
     )
+
+
+def with_placeholders(
+    values: Mapping[str, PropertyValue], whole: Collection[str], token: str
+) -> dict[str, PropertyValue]:
+    """Return private properties with ``token`` in place of the ``whole`` ones, and of the secrets inside the others."""
+    return {
+        name: _placeholder(value, token) if name in whole else masked_value(value, token)
+        for name, value in values.items()
+    }
 
 
 def _placeholder(value: PropertyValue, token: str) -> PropertyValue:

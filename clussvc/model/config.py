@@ -707,6 +707,8 @@ class Config:
     """For the key of a recorded certificate, when its latest renewal expires; from functional level 2 on."""
     api_tokens: tuple[ApiToken, ...] = ()
     """The tokens of the HTTP API, from functional level 3 on."""
+    token_groups: Mapping[str, tuple[GroupId, ...]] = field(default_factory=dict)
+    """The groups of each deploy token, by its name, from functional level 4 on. They may have been deleted since."""
     changes: int = 0
     """The number of value changes, from functional level 1 on. A restore uses it to check that the node's event history
     is complete.

@@ -7,23 +7,26 @@ import json
 import logging
 import re
 import secrets
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 import falcon
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.requests import StartType
 from clussvc.http_server import Request, Response
 from clussvc.model.errors import ClusterError
 from clussvc.packages import discovery
 from cluster_cli.console.slots import Slots
-from cluster_cli.http_api import events, openapi, wsgi
+from cluster_cli.http_api import events, openapi, uploads, wsgi
 from cluster_cli.http_api.callers import Client, Service
 from cluster_cli.http_api.errors import STATUSES, ApiError, bad_argument, from_service
 from cluster_cli.http_api.routes import BASE, Arguments, Route, find_route, routes
 from cluster_cli.session import CommandFailed
 
 KEY_IGNORED: Final = "This request is not a change, so its Idempotency-Key was ignored. Repeating it runs it again."
+STILL_RUNNING: Final = "The operation is still running. Repeat this request with wait_ms=30000 until 'ended' is true."
 _CODES_OF_ROUTER: Final = {404: "route-not-found", 405: "method-not-allowed"}
 
 log = logging.getLogger(__name__)
@@ -38,16 +41,47 @@ class RequestResource:
     def on_post(self, request: falcon.Request, response: falcon.Response) -> None:
         """Make the request with the arguments in the body."""
         client = self._service.authenticate(request)
+        media_type = (request.content_type or "").partition(";")[0].strip().casefold()
+        takes_file = uploads.DOCUMENT in self._route.declaration.parameters
+        if takes_file and media_type in uploads.MEDIA_TYPES:
+            with self._slots.held_by(client.who):
+                upload = uploads.read_upload(self._route, request, media_type)
+            self._call_with_file(client, upload, request, response)
+            return
         # A form of another site cannot send this type, so it also protects browsers that send no Origin.
-        if (request.content_type or "").partition(";")[0].strip().casefold() != falcon.MEDIA_JSON:
-            raise ApiError(415, "unsupported-media-type", "Send the header 'Content-Type: application/json'.")
+        if media_type != falcon.MEDIA_JSON:
+            other = ", or application/yaml with a YAML file" if takes_file else ""
+            raise ApiError(415, "unsupported-media-type", f"Send the header 'Content-Type: application/json'{other}.")
         if request.query_string:
             raise bad_argument("The arguments of a POST belong in its JSON body, not in the URL.")
         self._call(client, self._route.from_body(request.bounded_stream.read()), request, response)
 
-    def _call(self, client: Client, arguments: Arguments, request: falcon.Request, response: falcon.Response) -> None:
+    def _call_with_file(
+        self, client: Client, upload: uploads.Upload, request: falcon.Request, response: falcon.Response
+    ) -> None:
+        resource = self
+        arguments = upload.arguments
+        declared = self._route.declaration
+        if upload.dry_run:
+            if not isinstance(declared, StartType):
+                raise bad_argument(f"{self._route.name} has no dry_run, because it does not start an operation.")
+            resource = RequestResource(routes()["operation/preview"], self._service, self._slots)
+            arguments = Arguments([[declared.object, declared.method, arguments.declared, {}]], {})
+        try:
+            resource._call(client, arguments, request, response, upload.document.notes)
+        except CommandRefused as refused:
+            raise CommandRefused(upload.document.locations.located(refused.report, upload.name)) from None
+
+    def _call(
+        self,
+        client: Client,
+        arguments: Arguments,
+        request: falcon.Request,
+        response: falcon.Response,
+        file_notes: Sequence[str] = (),
+    ) -> None:
         declaration, key = self._route.declaration, request.get_header(openapi.KEY_HEADER)
-        values, notes = arguments.declared, []
+        values, notes = arguments.declared, [*file_notes]
         if self._route.takes_request_id:
             request_id = secrets.token_hex(16) if key is None else _request_id(key)
             response.set_header(openapi.KEY_HEADER, request_id)
@@ -56,6 +90,8 @@ class RequestResource:
             notes.append(KEY_IGNORED)
         with self._slots.held_by(client.who), self._service.connected(client.behalf) as connection:
             result = connection.call_once(declaration.object, declaration.method, *values, **arguments.options)
+        if declaration is api.operation.wait and not result["ended"]:
+            notes.append(STILL_RUNNING)
         _send(response, {"result": result, "notes": connection.notes + notes})
 
 

@@ -60,6 +60,7 @@ class EventStream:
         stream = self._stream(client, wanted, resumes=bool(last_id))
         next(stream)
         response.content_type = "text/event-stream"
+        response.set_header("X-Accel-Buffering", "no")  # By default nginx holds a response back.
         response.stream = stream
 
     def _stream(self, client: Client, wanted: StreamParameters, *, resumes: bool) -> Generator[bytes, None, None]:

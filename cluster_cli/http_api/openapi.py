@@ -34,6 +34,9 @@ _KEY_PARAMETER: Final = {
     "description": "The request id. A request that is repeated with the same key, on any node, takes effect once.",
     "schema": {"type": "string", "pattern": KEY_PATTERN},
 }
+_YAML_BODY: Final = (
+    " The body may also be a YAML file: as application/yaml, or as the part `document` of multipart/form-data."
+)
 _STREAM: Final = (
     "Follow the event history as server-sent events. The id of an event is its cursor, which is valid on every node. "
     "The event type `lost` reports a gap in the history, and `error` ends the stream."
@@ -95,9 +98,10 @@ def _path_item(route: Route, schemas: dict[str, Schema]) -> Schema:
     declaration, name = route.declaration, route.name.replace("/", "_")
     text = re.sub(r":\w+:|`(?=`)|~", "", " ".join((declaration.function.__doc__ or "").split()))
     tokens = " Not available to API tokens." if declaration.nature == "credential" else ""
+    files = _YAML_BODY if "document" in declaration.parameters else ""
     common = {
         "tags": [route.name.partition("/")[0]],
-        "description": f"{text}\n\nRole: {declaration.role.word}.{tokens}",
+        "description": f"{text}{files}\n\nRole: {declaration.role.word}.{tokens}",
         "x-role": declaration.role.word,
         "responses": {"200": {"description": "Success.", "content": _json(f"{route.title}Answer")}, **_ERRORS},
     }

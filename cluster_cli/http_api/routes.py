@@ -25,6 +25,7 @@ from clussvc.api.requests import DECLARED, WORDS, Change, ChangeType, Declaratio
 from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message, encodable
+from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS, split_entry
 from clussvc.model.user_input.units import FLAGS
 from clussvc.packages import discovery, guard
 from clussvc.resources.types.manifests import BUILT_IN, Manifest
@@ -116,12 +117,17 @@ class Route:
         except (ValueError, RecursionError, msgspec.MsgspecError) as problem:
             raise bad_argument("The body is not valid JSON in UTF-8.") from problem
         _check_structure(given, DEPTH_MAX)
-        json.loads(body or b"{}", object_pairs_hook=_refuse_repeated_keys)  # msgspec keeps the last one silently.
+        _refuse_repeated_keys(
+            json.loads(body or b"{}", object_pairs_hook=tuple)
+        )  # msgspec keeps the last one silently.
         return self._converted(given, strict=True)
 
-    def from_url(self, parameters: Mapping[str, str | list[str]]) -> Arguments:
+    def from_url(self, parameters: Mapping[str, str | list[str]], document: object = None) -> Arguments:
         """Return the arguments in query parameters. A list is a repeated parameter. Raises ApiError."""
-        given = dict(parameters)
+        given: dict[str, object] = dict(parameters)
+        if document is not None:
+            _check_structure(document, DEPTH_MAX)
+            given["document"] = document
         for name, value in parameters.items():
             types = self._types.get(name, ())
             if isinstance(value, str) and list[str] in types:
@@ -224,12 +230,18 @@ def _check_structure(value: object, depth: int) -> None:
         _check_structure(item, depth - 1)
 
 
-def _refuse_repeated_keys(pairs: list[tuple[str, object]]) -> None:
+def _refuse_repeated_keys(value: object, *, keeps_case: bool = False) -> None:
+    """Check JSON whose objects are tuples of pairs. Case counts only in the names of variables and files."""
+    for item in value if isinstance(value, list) else ():
+        _refuse_repeated_keys(item, keeps_case=keeps_case)
     seen = set()
-    for key, _ in pairs:
-        if key.casefold() in seen:
+    for key, item in value if isinstance(value, tuple) else ():
+        name = key if keeps_case or split_entry(key)[1] else key.casefold()
+        if name in seen:
             raise bad_argument(Message("The key {key!r} appears twice in one object. Give it once.", key=key[:80]))
-        seen.add(key.casefold())
+        seen.add(name)
+        is_literal = name in (*VARIABLE_LISTS, *FILE_LISTS) or name.startswith("x-")
+        _refuse_repeated_keys(item, keeps_case=keeps_case or is_literal)
 
 
 def _field(name: str, hint: Any, default: Any) -> tuple[str, Any, Any]:

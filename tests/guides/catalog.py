@@ -167,6 +167,11 @@ GUIDES = (
         substitutions={"cluster deploy farm.yaml": "cluster deploy farm.yaml --min-healthy 1s"}
         | {command: f"{command} --min-healthy 1s" for command in ("CurrentDirectory=/usr/share", "rollback FARM")},
     ),
+    on_quickstart(
+        "operations/pipelines.md",
+        needs=("jq",),
+        substitutions={"cat >blog.yaml": "sed '/BLOG:/a\\    MinHealthyTime: 1' >blog.yaml"},
+    ),
     on_quickstart("operations/troubleshooting.md"),
     on_quickstart("operations/logs.md"),
     on_quickstart("operations/testing.md", substitutions={"--for 10min": "--for 1s"}),

@@ -34,6 +34,7 @@ import Pyro5.server
 import structlog
 
 from clussvc import api
+from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.eviction import eviction_notes
@@ -170,8 +171,11 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
 
         def respond(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             if "behalf" in kwargs:
-                of_session, tokens = self.access.console_sessions().caller_of, self.access.config().api_tokens
-                caller = on_behalf(self.caller, kwargs.pop("behalf"), of_session, tokens)
+                of_session = self.access.console_sessions().caller_of
+                config = self.access.config()
+                caller = on_behalf(
+                    self.caller, kwargs.pop("behalf"), of_session, config.api_tokens, config.token_groups
+                )
                 self = self.on_behalf_of(caller)
             answer = _attempt(self, declared, method, args, dict(kwargs))
             if "report" in answer or (changes and answer["notes"]):
@@ -192,7 +196,7 @@ def _attempt(
     """Check a request, run its handler method, and return the answer or the refusal."""
     changes = isinstance(declared, ChangeType | StartType)
     try:
-        handler.require(declared.role)
+        handler.require(Role.READ_ONLY if deploy_tokens.is_granted(handler.caller, declared) else declared.role)
         if declared.nature == "credential" and handler.caller.token:
             raise Refused(_NOT_FOR_TOKENS)
         request, handler._redacts_output = None, not changes and method.__name__ != "fingerprint"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import secrets
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
@@ -12,6 +13,7 @@ from clussvc.admin.handlers.base import (
     WHO_LENGTH_MAX,
     BadArgument,
     Handler,
+    Refused,
     answers,
     makes,
     raise_if_refused,
@@ -19,11 +21,13 @@ from clussvc.admin.handlers.base import (
 from clussvc.admin.handlers.support.properties import private_changes_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.api.support.arguments import assigned
-from clussvc.api.token import DEFAULT_VALID_S
+from clussvc.api.token import DEFAULT_VALID_S, DEPLOY_TOKEN_LEVEL
+from clussvc.global_update.instances import check_no_instance
 from clussvc.global_update.updates import CreateApiToken, RevokeApiToken, SetClusterProperties, Update
 from clussvc.linux.syscalls import wall_ms
+from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
-from clussvc.model.security.api_tokens import PREFIX, SECRET_BYTES, ApiToken, hash_of
+from clussvc.model.security.api_tokens import DEPLOY_ROLE, PREFIX, SECRET_BYTES, ApiToken, hash_of
 from clussvc.model.security.certificate_expiry import issue_time_ms
 
 if TYPE_CHECKING:
@@ -49,8 +53,7 @@ class HttpApiHandler(Handler):
 
     @answers(api.http_api.whoami)
     def whoami(self) -> Identity:
-        assert self.caller.role is not None
-        return {"who": self.caller.who, "role": self.caller.role.word, "expires_ms": self.caller.ends_ms}
+        return {"who": self.caller.who, "role": self.caller.role_word, "expires_ms": self.caller.ends_ms}
 
     @makes(api.http_api.enable)
     def enable(self) -> Update:
@@ -66,26 +69,35 @@ class TokenHandler(Handler):
 
     @answers(api.token.status)
     def status(self) -> list[TokenStatus]:
-        now_ms = wall_ms()
-        return [
-            {
+        config = self.config
+        rows = []
+        for token in config.api_tokens:
+            row: TokenStatus = {
                 "name": token.name,
                 "role": token.role,
                 "expires_ms": token.expires_ms,
-                "expired": token.expires_ms < now_ms,
+                "expired": token.expires_ms < wall_ms(),
                 "created_by": token.created_by,
             }
-            for token in self.config.api_tokens
-        ]
+            if token.name in config.token_groups:
+                keys = config.token_groups[token.name]
+                row["groups"] = [config.groups[key].name for key in keys if key in config.groups]
+            rows.append(row)
+        return rows
 
     @answers(api.token.create)
-    def create(self, name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "") -> NewToken:
+    def create(
+        self, name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "", groups: list[str] | None = None
+    ) -> NewToken:
         self.reason = self.checked_reason(why)
         self._check(name)
-        granted = find_role(role)
-        if granted is None:
-            roles = Listed(known.word for known in Role)
+        role = role.casefold()
+        if find_role(role) is None and role != DEPLOY_ROLE:
+            roles = Listed([*(known.word for known in Role), DEPLOY_ROLE])
             raise BadArgument(Message("The role of a token is one of: {known}.", known=roles))
+        if (role == DEPLOY_ROLE) != bool(groups):
+            raise BadArgument("A token with groups to deploy has the role deploy. Give either groups or another role.")
+        keys = tuple(dict.fromkeys(map(self._deployable, groups or ())))
         if not 1 <= valid_s <= VALID_DAYS_MAX * 86_400:
             message = Message("A token can be valid for 1 second to {limit} days.", limit=VALID_DAYS_MAX)
             raise BadArgument(message)
@@ -93,18 +105,28 @@ class TokenHandler(Handler):
         secret = PREFIX + secrets.token_hex(SECRET_BYTES)
         token = ApiToken(
             name=name,
-            role=granted.word,
+            role=role,
             secret_sha256=hash_of(secret),
             expires_ms=issue_time_ms(self.access.clocks_ms(CLOCKS_AGE_MS)) + valid_s * 1_000,
             created_by=self.caller.who[:WHO_LENGTH_MAX],
         )
-        raise_if_refused(self.execute(CreateApiToken(token=token), None))
+        raise_if_refused(self.execute(CreateApiToken(token=token, groups=keys), None))
         return {"name": name, "role": token.role, "expires_ms": token.expires_ms, "token": secret}
 
     @makes(api.token.revoke)
     def revoke(self, name: str) -> Update:
         self._check(name)
         return RevokeApiToken(name=name)
+
+    def _deployable(self, name: str) -> GroupId:
+        self.require_level(DEPLOY_TOKEN_LEVEL)
+        try:
+            group = self.group(name)
+        except Refused as refused:
+            template = "There is no group {group!r}. Deploy it once as an administrator, which decides its user."
+            raise Refused(replace(refused.report, message=Message(template, group=name))) from None
+        raise_if_refused(check_no_instance(self.config, group))
+        return group.id
 
     def _check(self, name: str) -> None:
         self.require_level(TOKEN_LEVEL)

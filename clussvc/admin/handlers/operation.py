@@ -8,9 +8,10 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
+from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.handlers.base import (
     BadArgument,
     Exposed,
@@ -19,8 +20,10 @@ from clussvc.admin.handlers.base import (
     answers,
     checked_arguments,
     makes,
+    raise_if_refused,
     starts,
 )
+from clussvc.admin.roles import Role
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
 from clussvc.compat.win32 import Win32
@@ -32,6 +35,7 @@ from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_ope
 from clussvc.model.reports import Report, needs_level
 from clussvc.operations.leftovers import abandoned_progress, leftovers_of
 from clussvc.operations.rows import operation_row, required_role
+from clussvc.ports import ClusterAccess
 from clussvc.resources.types.manifests import Manifest
 
 if TYPE_CHECKING:
@@ -75,7 +79,10 @@ class OperationHandler(Handler):
 
     @makes(api.operation.cancel)
     def cancel(self, number: int) -> Update:
-        self.require(required_role(self._operation(number)))
+        if self.caller.deploys is None:
+            self.require(required_role(self._operation(number)))
+        else:
+            raise_if_refused(deploy_tokens.cancel_refusal(self.config, self.caller, self._operation(number)))
         return CancelOperation(number=number, who=self.author.who)
 
     @answers(api.operation.leftovers)
@@ -146,9 +153,8 @@ def _start(handler: Handler, declared: StartType[Any], request: RequestId, argum
         operation = _planned(handler, declared, arguments, planning.new_operation)
     except Refused as refused:
         return refused.report
-    assert handler.caller.role is not None
     author = replace(handler.author, why=redactor_of(declared, arguments).by_value(handler.reason))
-    operation = replace(operation, request=request, author=author, role=handler.caller.role.word)
+    operation = replace(operation, request=request, author=author, role=handler.caller.role_word)
     return handler.access.execute(StartOperation(operation=operation), request=request, author=author)
 
 
@@ -159,8 +165,13 @@ def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan:
     from clussvc.packages import guard
 
     manifest = load_kind(declared.name, handler.kinds)
-    may_start = handler.caller.role is not None and handler.caller.role >= declared.role
-    connection = HandlerConnection(handler.access, handler.caller, handler.kinds, runs_jobs=may_start)
+    access = handler.access
+    caller = handler.caller
+    if deploy_tokens.is_granted(caller, declared):
+        access = cast("ClusterAccess", deploy_tokens.OwnSecretsAccess(access, caller.deploys or ()))
+        caller = replace(caller, role=Role.ADMINISTRATOR)
+    may_start = caller.role is not None and caller.role >= declared.role
+    connection = HandlerConnection(access, caller, handler.kinds, runs_jobs=may_start)
     groups: list[str] = []
 
     def lock(wanted: Lock) -> None:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc import api
+from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
@@ -110,6 +111,7 @@ class ResourceHandler(Handler):
         group: bool = False,
     ) -> ResourceLogPage:
         resources = resource_logs.resources_named(self, name, only_group=group)
+        raise_if_refused(deploy_tokens.logs_refusal(self.config, self.caller, resources))
         nodes = [self.node(node)] if node else [*self.config.nodes.values()]
         return resource_logs.read_page(self.access, resources, nodes, since_ms, lines, cursor)
 

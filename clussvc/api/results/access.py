@@ -1,6 +1,6 @@
 """Results of the objects HttpApi and Token."""
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 
 class Identity(TypedDict):
@@ -27,13 +27,14 @@ class HttpApiStatus(TypedDict):
 
 
 class TokenStatus(TypedDict):
-    """An API token. ``expired`` goes by the clock of the node that answers."""
+    """An API token. ``expired`` goes by the clock of the node that answers. A deploy token has ``groups``."""
 
     name: str
     role: str
     expires_ms: int
     expired: bool
     created_by: str
+    groups: NotRequired[list[str]]
 
 
 class NewToken(TypedDict):

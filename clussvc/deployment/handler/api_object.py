@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
 from clussvc.api.requests import encoded
+from clussvc.admin.roles import Role
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.global_update.instances import check_no_instance
 from clussvc.global_update.updates import Batch, Update
@@ -36,10 +37,18 @@ class DeploymentHandler(Handler):
         if source.document is None:
             named = self.resource(source.resource) if source.resource else self.group(source.group)
             raise_if_refused(check_no_instance(self.config, named))
+        if self.caller.role is not Role.ADMINISTRATOR:
+            from clussvc.deployment.handler.access.dry_runs import compare_unprivileged
+
+            self.require_level(OPERATIONS_LEVEL)
+            return compare_unprivileged(self, source)
         return self._phases(source).compare()
 
     @answers(api.deployment.preflight)
     def preflight(self, source: Source, groups: list[GroupPlan], node: str | None = None) -> Preflight:
+        if self.caller.role is not Role.ADMINISTRATOR:  # Root would check the caller's values.
+            skipped = "With your role, the values are not checked on the nodes, and given secrets count as changed."
+            return {"checked": [], "problems": [], "unchecked": [skipped]}
         return self._phases(source, groups).preflight(self.node(node).id if node else None)
 
     @answers(api.deployment.check)
@@ -124,6 +133,10 @@ class DeploymentHandler(Handler):
         from clussvc.deployment.handler.phases import Phases
 
         self.require_level(OPERATIONS_LEVEL)
+        if self.caller.deploys is not None and not source.revert:
+            from clussvc.deployment.handler.access.dry_runs import require_permitted
+
+            require_permitted(self, source, groups, self.caller.deploys)
         return Phases(self, source, groups)
 
     def _require_operation(self) -> None:

@@ -104,6 +104,12 @@ class Phases:
         redactor = redactor_of_call(self._handler.access.redactor(), plain(self._source), texts_in(result))
         return cast("Preflight", redactor.redact_nested(result))
 
+    def outcome(self) -> Config:
+        """Return the configuration as the deployment would leave it."""
+        with _as_refusal():
+            target = self._target()
+            return self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
+
     def stage(self, identifier: str) -> Update:
         """Return the batch with the early changes, the pins and the new revisions."""
         with _as_refusal():

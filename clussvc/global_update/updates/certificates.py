@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.tags import tagged
 
@@ -36,6 +36,8 @@ class CreateApiToken:
     """Record a token of the HTTP API. Its secret is never in the log."""
 
     token: ApiToken
+    groups: tuple[GroupId, ...] = ()
+    """What a deploy token may deploy."""
 
 
 @tagged("RevokeApiToken")

@@ -19,7 +19,13 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 
 ENV: Final = "/usr/bin/env"
-_LOADER_VARIABLE: Final = re.compile(r"LD_\w+|GCONV_PATH|LOCPATH|NLSPATH", re.ASCII)
+_LOADER_VARIABLE: Final = re.compile(
+    r"(LD_|GLIBC_|MALLOC_|NSS_|_?SSS_|_?SYSTEMD_|OPENSSL_|GNUTLS_|KRB5|GSS_|SASL_|LDAP|RES_|RESOLV_)\w*"
+    r"|GCONV_PATH|LOCPATH|NLSPATH|HOSTALIASES|LOCALDOMAIN|SSLKEYLOGFILE|TZDIR",
+    re.ASCII,
+)
+"""What the loader, the C library and the modules that look up a user's groups obey."""
+_LOCALE_VARIABLE: Final = re.compile(r"LANG|LANGUAGE|LC_\w+", re.ASCII)
 _HIDDEN: Final = "CLUSSVC_LATER_"
 
 
@@ -36,7 +42,7 @@ class Launch:
 
         Raises ClusterError(``program-not-found``), and FileNotFoundError as a failed start would.
         """
-        has_loader_variables = any(map(_LOADER_VARIABLE.fullmatch, self.environment))
+        has_loader_variables = bool(self._unsafe_for_root())
         is_directory_exposed = bool(GuardedPath(self.directory).exposure(contents=False))
         is_program_exposed = "/" in self.argv[0] and bool(GuardedPath(self.directory, self.argv[0]).exposure())
         if not (has_loader_variables or is_directory_exposed or is_program_exposed):
@@ -55,7 +61,7 @@ class Launch:
             options.append(f"--chdir={directory}")
             directory = "/"
         environment = dict(self.environment)
-        names = [name for name in environment if _LOADER_VARIABLE.fullmatch(name)]
+        names = self._unsafe_for_root()
         for name in names:
             environment[_HIDDEN + name] = environment.pop(name)
         if names:
@@ -63,6 +69,14 @@ class Launch:
             assignments = [f"{name}=${{{_HIDDEN}{name}}}" for name in names]
             options.append(f"--split-string={' '.join(removals + assignments)}")
         return Launch(argv=[ENV, *options, *_as_operand(self.argv)], directory=directory, environment=environment)
+
+    def _unsafe_for_root(self) -> list[str]:
+        """Return the variables that could make root's wrappers load or write a file of the user's choice."""
+        return [
+            name
+            for name, value in self.environment.items()
+            if _LOADER_VARIABLE.fullmatch(name) or (_LOCALE_VARIABLE.fullmatch(name) and "/" in value)
+        ]
 
     def _require_program(self) -> None:
         """Raise FileNotFoundError, because env would report that only by its exit status."""

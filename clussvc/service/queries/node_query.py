@@ -223,9 +223,11 @@ class NodeQueries:
             RESOURCE_LOG_TOPIC: self._resource_log,
             "history": self._history,
         }
+        is_masked_later = False
         if self._slots.acquire(timeout=5):
             try:
                 question = json.loads(asked)
+                is_masked_later = question["topic"] == PREFLIGHT.name and question.get("masked_by_asker") is True
                 reply = dict(topics[question["topic"]]({**question, "ahead_ms": received_ms - question["sent_ms"]}))
             except ClusterError as error:
                 reply = {"silent": f"it cannot answer ({error.message})"}
@@ -233,7 +235,8 @@ class NodeQueries:
                 reply = {"silent": f"it cannot answer ({type(error).__name__}: {error})"}
             finally:
                 self._slots.release()
-        if quoting := reply.keys() & _QUOTING:
+        quoting = reply.keys() & _QUOTING
+        if quoting and not is_masked_later:
             reply |= {name: self._access.redactor().redact_nested(reply[name]) for name in quoting}
         return json.dumps({**reply, "came_ms": received_ms, "left_ms": wall_ms()}).encode()
 

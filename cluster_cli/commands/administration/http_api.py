@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from clussvc import api
-from clussvc.api.token import DEFAULT_VALID_S
+from clussvc.api.token import DEFAULT_VALID_S, DEPLOY_TOKEN_LEVEL
+from clussvc.model.security.api_tokens import DEPLOY_ROLE
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import TEXT, Amount, Choice
+from cluster_cli.commands.kinds import GROUP, TEXT, Amount, Choice
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
@@ -57,17 +59,27 @@ def list_tokens(session: Session) -> Screen:
     rows = []
     for token in tokens:
         expiry = "Expired" if token["expired"] else render.utc(token["expires_ms"])
-        rows.append((token["name"], token["role"], expiry, token["created_by"]))
+        rights = f"{token['role']} {','.join(token.get('groups', ()))}".strip()
+        rows.append((token["name"], rights, expiry, token["created_by"]))
     return Screen(text="\n".join(render.TOKENS.lines(rows)), data=tokens)
 
 
 @change("token create", local=True)
 @_NAME
 @option("--role", Choice("read-only", "operator", "administrator"), "What it allows; read-only by default.")
+@option("--deploy", GROUP, "Instead of a role: read-only, and may deploy this group.", "groups", many=True)
 @option("--valid-for", _Lifetime("duration", "s"), "How long it is valid; 90 days by default.", "valid_s")
-def create_token(session: Session, name: str, role: str | None, valid_s: int | None) -> Screen:
+def create_token(
+    session: Session, name: str, role: str | None, valid_s: int | None, groups: Sequence[str] = ()
+) -> Screen:
     """Create a token for the HTTP API, and print it."""
-    created = session.call(api.token.create(name, role or "read-only", valid_s or DEFAULT_VALID_S, session.reason))
+    valid_s = valid_s or DEFAULT_VALID_S
+    if groups:
+        session.require_level(DEPLOY_TOKEN_LEVEL)
+        request = api.token.create(name, role or DEPLOY_ROLE, valid_s, session.reason, [*groups])
+    else:
+        request = api.token.create(name, role or "read-only", valid_s, session.reason)
+    created = session.call(request)
     session.note(f"The token is shown only once. It expires on {render.utc(created['expires_ms'])}.")
     return Screen(text=created["token"], data=created)
 

@@ -19,6 +19,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.comms.authority import Authority
 from clussvc.model.errors import ClusterError
+from clussvc.model.security.api_tokens import hash_of
 from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 
@@ -66,6 +67,32 @@ def test_each_method_is_refused_to_the_next_lower_role(name: str, method: str) -
 
     assert "access-denied" == answer["report"]["code"]
     assert needed.word in answer["report"]["message"]
+
+
+OF_DEPLOY_TOKENS = {
+    *(("Deployment", method) for method in ("apply", "set_properties", "roll_back")),
+    ("Resource", "logs"),
+    ("Operation", "cancel"),
+}
+"""tests/operations/test_deploy_tokens.py shows that each is limited to the token's groups."""
+
+
+def test_a_deploy_token_has_five_requests_more_than_a_read_only_token() -> None:
+    access = FakeAccess()
+    console = Caller(who="root", role=Role.ADMINISTRATOR, local=True)
+    handlers = {name: HANDLERS[name](access, console, HANDLERS) for name in OBJECT_NAMES}
+    secret = handlers["Token"].create("ci", "deploy", groups=["Cluster Group"])["ok"]["token"]
+    behalf = {"token": hash_of(secret), "address": "127.0.0.1"}
+    admitted = set()
+
+    for name, method in exposed():
+        answer = getattr(handlers[name], method)("some-request-id", no_such_argument=1, behalf=behalf)
+        assert answer["report"]["code"] in ("access-denied", "bad-argument")
+        if answer["report"]["code"] == "bad-argument":
+            admitted.add((name, method))
+
+    reads = [one for one in api.declarations() if one.role is Role.READ_ONLY and one.nature != "credential"]
+    assert admitted == {(one.object, one.method) for one in reads} | OF_DEPLOY_TOKENS
 
 
 def test_operators_move_and_pause_but_do_not_configure() -> None:

@@ -7,11 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.admin.checks.deploy_tokens import OwnSecretsAccess
 from clussvc.admin.client import connect
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
+from clussvc.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion
 from clussvc.model.records import GAP, HistoryEntry, Record
+from clussvc.model.security.redaction import Redactor
 from clussvc.model.service_log.lines import parse_log_lines, stamp
 from clussvc.model.view import Channel, LinkFault
 from clussvc.service.queries import node_query
@@ -76,6 +79,17 @@ def test_no_query_is_sent_over_a_failed_link(nodes):
     nodes[0].links = (LinkFault(sender=1, receiver=2, channel=Channel.CONNECTION, duration_ms=5_000),)
 
     assert "connections from NODE1 to NODE2 fail" in nodes[0].inquire({"topic": "clock"})["NODE2"]["silent"]
+
+
+def test_a_preflight_does_not_confirm_the_guess_of_a_deploy_token(tmp_path):
+    access = FakeAccess()
+    access.redactor = lambda: Redactor(["horse-battery-17"])
+    question = PreflightQuestion({"NODE1": [("Generic Application", {"CommandLine": "/bin/horse-battery-17"})]})
+
+    with contextlib.closing(TypeInspector()) as inspector:
+        access.inquire = node_query.NodeQueries(access, SimpleNamespace(data=tmp_path), inspector, {}).inquire
+        assert "horse-battery-17" not in str(PREFLIGHT.ask(access, question, ["NODE1"]))
+        assert "horse-battery-17" in str(PREFLIGHT.ask(OwnSecretsAccess(access, ()), question, ["NODE1"]))
 
 
 def test_an_unknown_topic_is_answered_with_an_error(nodes):

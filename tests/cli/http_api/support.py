@@ -66,6 +66,7 @@ class Client:
         connection = self.open("GET", f"events{query}", None, headers)
         with contextlib.closing(connection), connection.getresponse() as response:
             assert (response.status, response.headers.get_content_type()) == (200, "text/event-stream")
+            assert response.headers["X-Accel-Buffering"] == "no"
             yield _messages(response)
 
 

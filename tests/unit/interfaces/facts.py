@@ -23,6 +23,7 @@ from pathlib import Path
 import clussvc.plugin
 from clussvc import api, codec
 from clussvc.api.requests import Declaration, StartType
+from clussvc.api.support.roles import Role, find_role
 from clussvc.global_update.updates import Batch, CancelOperation, Proposal
 from clussvc.model.levels import FORMAT_OF_LEVEL
 from clussvc.model.operations import find_operation
@@ -184,6 +185,8 @@ def http_facts():
     for path, methods in document["paths"].items():
         for method, route in methods.items():
             facts = {f"id {route['operationId']}", f"role {route.get('x-role', 'any')}"}
+            lowest = find_role(route.get("x-role", ""))
+            facts |= {f"role {role.word}" for role in Role if lowest and role > lowest}  # A route may admit more.
             for parameter in route["parameters"]:
                 facts |= {f"{parameter['name']}: {kind}" for kind in _types(parameter["schema"])}
                 facts |= {DEMAND + parameter["name"]} if parameter.get("required") else set()

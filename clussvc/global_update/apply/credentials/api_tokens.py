@@ -22,7 +22,11 @@ def create_api_token(config: Config, update: CreateApiToken) -> Result:
         return object_exists("token", token.name)
     if len(config.api_tokens) >= API_TOKENS_MAX:
         return limit_reached("API tokens", API_TOKENS_MAX)
-    return _accepted(config, (*config.api_tokens, token), f"API token {token.name} ({token.role}) was created.")
+    rights = token.role
+    if update.groups:
+        config = replace(config, token_groups={**config.token_groups, token.name: update.groups})
+        rights += " " + ", ".join(config.groups[key].name for key in update.groups if key in config.groups)
+    return _accepted(config, (*config.api_tokens, token), f"API token {token.name} ({rights}) was created.")
 
 
 def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
@@ -36,7 +40,8 @@ def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
             token=update.name,
         )
     kept = tuple(token for token in config.api_tokens if token is not revoked)
-    return _accepted(config, kept, f"API token {revoked.name} was revoked.")
+    groups = {name: keys for name, keys in config.token_groups.items() if name != revoked.name}
+    return _accepted(replace(config, token_groups=groups), kept, f"API token {revoked.name} was revoked.")
 
 
 def _accepted(config: Config, tokens: tuple[ApiToken, ...], message: str) -> Accepted:

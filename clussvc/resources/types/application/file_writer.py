@@ -27,12 +27,13 @@ from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
-from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in
+from clussvc.model.user_input.config_files import files_in
+from clussvc.model.user_input.program_values import DEFAULT_MODES as DEFAULT_MODES
 from clussvc.resources.sdk.paths import node_run_directory
 from clussvc.resources.types.application.settings import Values, account_of, in_directory
+from clussvc.resources.types.application.user_directory import in_parent_as
 from clussvc.resources.types.base import Resource
 
-DEFAULT_MODES: Final = {FILES: "0644", SECRET_FILES: "0600"}
 DIGEST_ATTRIBUTE: Final = "user.clussvc.sha256"
 
 
@@ -75,7 +76,7 @@ def write_files(resource: Resource, values: Values) -> None:
     declared = {file.path: file for file in declared_files(values)}
     try:
         for path, file in declared.items():
-            kept = file.write(before.get(path, ""))
+            kept = file.write(before.get(path, ""), writer)
             written[path] = _digest(file.content)
             if kept:
                 resource.report_event(f"{path} was not written by the cluster, or was edited. It is now {kept}.")
@@ -94,10 +95,16 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def _write(path: str, content: bytes, owner: tuple[int, int], mode: int, last_digest: str) -> str:
-    """Replace a file atomically. Return where the file that was in its way is kept, if there was one."""
+def _write(
+    path: str, content: bytes, owner: tuple[int, int], mode: int, last_digest: str, writer: tuple[int, int] | None
+) -> str:
+    """Replace a file atomically. Return where the file that was in its way is kept, if there was one.
+
+    ``writer`` is an account that must be able to write there.
+    """
     target = GuardedPath(path)
-    with target.in_parent(parents_mode=0o755) as (directory, name):
+    parent = in_parent_as(path, writer) if writer else target.in_parent(parents_mode=0o755)
+    with parent as (directory, name):
         status, digest, marked = _examine(directory, name)
         is_same = digest == _digest(content)
         if status and is_same and (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (*owner, mode):

@@ -44,6 +44,7 @@ class GenericApplication(ResourceType):
                 syntax="command",
             ),
             PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
+            settings.USER_DIRECTORY_PROPERTY,
             PropertyInfo(
                 name="UseNetworkName",
                 kind="D",
@@ -98,6 +99,7 @@ class GenericApplication(ResourceType):
         """Check the syntax of the properties."""
         return (
             *check_absolute(values, "CurrentDirectory"),
+            *check_absolute(values, "UserDirectory"),
             *settings.variable_problems(values, ENVIRONMENT),
             *settings.problems_in(values),
         )

@@ -81,6 +81,7 @@ class ScheduledTask(ResourceType):
             ),
             PropertyInfo(name="User", kind="S", default="", doc="The user that runs the program; empty: root."),
             PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
+            settings.USER_DIRECTORY_PROPERTY,
             PropertyInfo(
                 name="IfMissed",
                 kind="S",

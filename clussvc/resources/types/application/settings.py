@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 import signal
@@ -14,6 +13,10 @@ from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import program_hooks
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in, parse_item
+from clussvc.model.user_input.program_values import USER_DIRECTORY
+from clussvc.model.user_input.program_values import account_of as account_of
+from clussvc.model.user_input.program_values import in_directory as in_directory
+from clussvc.model.user_input.program_values import text_of as text_of
 from clussvc.model.user_input.programs import (
     ENVIRONMENT,
     LIVENESS_CHECK,
@@ -48,6 +51,9 @@ def _number(name: str, minimum: int, maximum: int, doc: str, **traits: Any) -> P
     return PropertyInfo(name=name, kind="D", minimum=minimum, maximum=maximum, doc=doc, level=3, **traits)
 
 
+USER_DIRECTORY_PROPERTY: Final = PropertyInfo(
+    name=USER_DIRECTORY, kind="S", doc="Configuration files below it are written only where User could.", level=4
+)
 SHARED_PROPERTIES: Final = (
     _text("User", "The user that runs the program, by name or number. If unset: root, or the image's user."),
     _text("Group", "Its primary group, by name or number. If unset: that of the user."),
@@ -127,22 +133,6 @@ HOOK_PROPERTIES: Final = (
         level=4,
     ),
 )
-
-
-def text_of(values: Values, name: str) -> str:
-    """Return a property as text; empty if it is not set."""
-    return str(values.get(name, "")).strip()
-
-
-def in_directory(values: Values, path: str) -> str:
-    """Resolve a path against CurrentDirectory."""
-    return os.path.normpath(os.path.join(text_of(values, "CurrentDirectory") or "/", path))
-
-
-def account_of(values: Values) -> tuple[str, str]:
-    """Return the user and the group, each empty if it is not set. User may be USER:GROUP."""
-    user, _, group = text_of(values, "User").partition(":")
-    return user, text_of(values, "Group") or group
 
 
 def environment_of(values: Values) -> dict[str, str]:

@@ -1,0 +1,1 @@
+"""Deployments and their previews for callers that are not administrators: lower roles and deploy tokens."""

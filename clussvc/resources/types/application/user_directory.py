@@ -1,0 +1,40 @@
+"""The property UserDirectory: configuration files below it are written only where the program's user could write."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import PurePath
+from typing import Final
+
+from clussvc.linux.guarded.walk import walking
+
+_PARENTS_MODE: Final = 0o755
+
+
+@contextlib.contextmanager
+def in_parent_as(path: str, account: tuple[int, int]) -> Iterator[tuple[int, str]]:
+    """Provide a descriptor of the parent and the name, if the account could create that entry. Raises OSError."""
+    for parent in reversed(PurePath(path).parents):
+        with walking(parent, follow=True, chosen_by=account[0]) as walk:
+            if walk.entry.file is not None:
+                continue
+            walk.require_changeable()
+            _create_directory(walk.entry.directory.descriptor, walk.entry.name, account)
+    with walking(path, follow=False, chosen_by=account[0]) as walk:
+        walk.require_changeable()
+        yield walk.entry.directory.descriptor, walk.entry.name
+
+
+def _create_directory(parent: int, name: str, account: tuple[int, int]) -> None:
+    with contextlib.suppress(FileExistsError):
+        os.mkdir(name, _PARENTS_MODE, dir_fd=parent)
+    descriptor = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
+    try:
+        # unguarded: an open directory. The user may have swapped it, but could also replace any empty one.
+        if not os.listdir(descriptor):
+            os.fchmod(descriptor, _PARENTS_MODE)
+            os.fchown(descriptor, *account)
+    finally:
+        os.close(descriptor)
