@@ -102,7 +102,7 @@ missing_for_all_tests() {
     command -v mariadbd >/dev/null || printf '%s\n' mariadb-server
     command -v mariadb-backup >/dev/null || printf '%s\n' mariadb-backup
     for each in cupsd:cups lpstat:cups-client kea-dhcp4:kea-dhcp4-server busybox:busybox-static rabbitmqctl:rabbitmq-server \
-        mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl \
+        mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl jq:jq \
         qemu-system-x86_64:qemu-system-x86 chromium-headless-shell:chromium-headless-shell \
         krb5kdc:krb5-kdc kadmin.local:krb5-admin-server pgbackrest:pgbackrest pgbouncer:pgbouncer \
         gss-server:krb5-gss-samples age:age zsh:zsh fish:fish shellcheck:shellcheck; do

@@ -92,7 +92,12 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "WriteThrough WindowsAcls Streams ShadowCopies MacClients Guest EncryptData": _LEVEL_2,
         "Settings": _SAMBA_SETTINGS,
     },
-    "Generic Application": {**_PROGRAM, "": _type(Capability.QUICK_RELEASE), "Environment StopTimeout": {"level": 3}},
+    "Generic Application": {
+        **_PROGRAM,
+        "": _type(Capability.QUICK_RELEASE),
+        "Environment StopTimeout": {"level": 3},
+        "UserDirectory": {"level": 4},
+    },
     "Generic Script": {"": _type(Capability.QUICK_RELEASE, Capability.RUNS_ANY_PROGRAM)},
     "Generic Service": {"": _type(Capability.RUNS_ANY_PROGRAM), "StartupParameters": _COMMAND},
     "Health Check": {
@@ -207,6 +212,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "TimeLimit StopTimeout": _S,
         "MemoryLimit": _MIB,
         "MemoryLimit CpuLimit": _RESTART,
+        "UserDirectory": {"level": 4},
         "LastRun State.TaskRuns State.RunRequest": {"state": "volatile"},
         "Group Environment SecretEnvironment ConfigFiles SecretConfigFiles MemoryLimit CpuLimit OpenFilesLimit "
         "StopSignal StopTimeout PrivilegedPorts UseNetworkName State.TaskRuns State.RunRequest": {"level": 4},

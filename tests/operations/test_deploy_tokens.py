@@ -100,6 +100,7 @@ def world():
         changed("Site", ConfigFiles=FILES | {"/etc/app.conf": {"content": "b", "mode": "0600"}}),
         changed("Box", Image="registry.example:5000/shop:2", ConfigFiles={"/etc/shop.conf": "a"}),
         changed("Site", UserDirectory="/srv/new", ConfigFiles=FILES | {"/srv/new/2/env": "a"}),
+        changed("Site", PrepareCommand="/srv/shop/fetch", ReleaseCommand="/srv/shop/migrate"),
         shop(Worker=app() | {"Dependencies": ["IP"]}),
         shop(Nightly=app(Schedule="@daily") | {"Type": "Scheduled Task"}),
         shop(Second=box(Volumes=["/srv/data:/data"])),
@@ -199,16 +200,6 @@ def test_a_file_that_the_token_added_cannot_leave_the_user_directory(world):
 
     assert "/etc/passwd" in world.denied(api.deployment.apply(changed("New", UserDirectory=None)))
     assert "/etc/passwd" in world.denied(api.deployment.apply(shop(Copy=app(ConfigFiles={"/etc/passwd": "a"}))))
-
-
-def test_the_token_prunes_only_its_programs(world):
-    def without(name):
-        return api.deployment.apply(shop(**{kept: {} for kept in RESOURCES if kept != name}), prune=True)
-
-    assert "delete 'IP'" in world.denied(without("IP"))
-    assert "delete 'Proxy'" in world.denied(without("Proxy"))
-    world.deploy(without("Box"))
-    assert world.access.config().resource_named("Box") is None
 
 
 def test_other_groups_are_out_of_reach(world):

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
-from clussvc.api.requests import encoded
 from clussvc.admin.roles import Role
+from clussvc.api.requests import encoded
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.global_update.instances import check_no_instance
 from clussvc.global_update.updates import Batch, Update

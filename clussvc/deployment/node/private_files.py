@@ -42,7 +42,7 @@ def _provide(file: DeclaredFile, scratch: Path, cleanup: contextlib.ExitStack, *
     private_mounts.enter_namespace()
     if is_missing:
         replace(file, content=b"").write()
-    directory, name = cleanup.enter_context(target.in_parent())
+    directory, name = cleanup.enter_context(file.in_parent())
     covered = cleanup.enter_context(trees.entry(directory, name))
     if is_missing:
         cleanup.callback(_remove_placeholder, directory, name, covered.status)

@@ -96,6 +96,8 @@ class Releases(FakeAccess):
             self._must(SetResourceWarning(resource=resource.id, node=node, key=RESTART_PENDING_KEY, text=text))
 
     def inquire(self, question, nodes=()):
+        if question["topic"] == "command":  # The pull of an image, or a hook.
+            return {node: {"phase": "succeeded", "exit_status": 0} for node in nodes}
         if question["topic"] == "check-now":
             self.checked.append((sorted(nodes), self.serving()))
             hanging = {self.config().resource_named(name).id: "no answer" for name in self.hanging}

@@ -25,16 +25,20 @@ from urllib.parse import quote
 from clussvc.linux.files import read_record, replace_file
 from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.linux.process.run_as import owner_ids
+from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.program_values import DEFAULT_MODES as DEFAULT_MODES
+from clussvc.model.user_input.program_values import is_in_user_directory
 from clussvc.resources.sdk.paths import node_run_directory
 from clussvc.resources.types.application.settings import Values, account_of, in_directory
 from clussvc.resources.types.application.user_directory import in_parent_as
 from clussvc.resources.types.base import Resource
 
 DIGEST_ATTRIBUTE: Final = "user.clussvc.sha256"
+_RESOURCE_KEY: Final = ""
+"""Among the paths in the list, the key of the id of the resource that wrote all of them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,10 +49,18 @@ class DeclaredFile:
     content: bytes
     owner: tuple[int, int]
     mode: int
+    writer: tuple[int, int] | None = None
+    """An account that must be able to write there."""
+
+    def in_parent(self, *, create: bool = False) -> contextlib.AbstractContextManager[tuple[int, str]]:
+        """Provide a descriptor of its directory, and its name. Raises OSError."""
+        if self.writer is not None:
+            return in_parent_as(self.path, self.writer, create=create)
+        return GuardedPath(self.path).in_parent(parents_mode=0o755 if create else None)
 
     def is_current(self) -> bool:
         """Return whether the file is on this node as declared. Raises OSError."""
-        with contextlib.suppress(FileNotFoundError), GuardedPath(self.path).in_parent() as (directory, name):
+        with contextlib.suppress(FileNotFoundError), self.in_parent() as (directory, name):
             status, digest, _ = _examine(directory, name)
             if status and digest == _digest(self.content):
                 return (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (*self.owner, self.mode)
@@ -56,7 +68,7 @@ class DeclaredFile:
 
     def write(self, last_digest: str = "") -> str:
         """Write the file, and return where the one in its way is kept, if any. Raises OSError."""
-        return _write(self.path, self.content, self.owner, self.mode, last_digest)
+        return _write(self, last_digest)
 
 
 def declared_files(values: Values) -> Iterator[DeclaredFile]:
@@ -65,27 +77,35 @@ def declared_files(values: Values) -> Iterator[DeclaredFile]:
     for name, file in files_in(values):
         owner = owner_ids(file.owner, file.group) if file.owner else owner_ids(user, file.group or group)
         mode = int(file.mode or DEFAULT_MODES[name], 8)
-        yield DeclaredFile(in_directory(values, file.path), file.content.encode(), owner, mode)
+        path = in_directory(values, file.path)
+        writer = owner_ids(user, group) if is_in_user_directory(values, path) else None
+        yield DeclaredFile(path, file.content.encode(), owner, mode, writer)
 
 
 def write_files(resource: Resource, values: Values) -> None:
     """Write the declared files, and remove those that no longer are. Raises ClusterError(``write-failed``)."""
     record = node_run_directory(resource) / "config-files" / quote(resource.base_name, safe="")
-    before = read_record(record)
-    written = dict(before)
+    stored = read_record(record)
+    before = dict(stored)
+    resource_id = resource.id.partition(INSTANCE_SIGN)[0]
+    is_own_record = before.pop(_RESOURCE_KEY, "") == resource_id
+    written = dict(stored) if is_own_record else dict(before)
     declared = {file.path: file for file in declared_files(values)}
     try:
         for path, file in declared.items():
-            kept = file.write(before.get(path, ""), writer)
+            kept = file.write(before.get(path, ""))
             written[path] = _digest(file.content)
             if kept:
                 resource.report_event(f"{path} was not written by the cluster, or was edited. It is now {kept}.")
         for path in before.keys() - declared.keys():
-            _remove(path, written.pop(path))
+            # An earlier resource with this name may have had more rights.
+            _remove(path, written.pop(path), 0 if is_own_record else owner_ids(*account_of(values))[0])
+        if written:
+            written[_RESOURCE_KEY] = resource_id
     except OSError as error:
         raise ClusterError("write-failed", f"the file {path} cannot be written: {error.strerror}") from error
     finally:
-        if written != before:
+        if written != stored:
             with contextlib.suppress(OSError):
                 record.parent.mkdir(mode=0o700, exist_ok=True)
                 replace_file(record, json.dumps(written).encode())
@@ -95,16 +115,13 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def _write(
-    path: str, content: bytes, owner: tuple[int, int], mode: int, last_digest: str, writer: tuple[int, int] | None
-) -> str:
-    """Replace a file atomically. Return where the file that was in its way is kept, if there was one.
-
-    ``writer`` is an account that must be able to write there.
-    """
-    target = GuardedPath(path)
-    parent = in_parent_as(path, writer) if writer else target.in_parent(parents_mode=0o755)
-    with parent as (directory, name):
+def _write(file: DeclaredFile, last_digest: str) -> str:
+    """Replace a file atomically. Return where the file that was in its way is kept, if there was one."""
+    target = GuardedPath(file.path)
+    content = file.content
+    owner = file.owner
+    mode = file.mode
+    with file.in_parent(create=True) as (directory, name):
         status, digest, marked = _examine(directory, name)
         is_same = digest == _digest(content)
         if status and is_same and (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (*owner, mode):
@@ -142,8 +159,9 @@ def _move_aside(directory: int, name: str) -> str:
     return backup
 
 
-def _remove(path: str, last_digest: str) -> None:
-    """Remove a file if it still is as the cluster wrote it."""
+def _remove(path: str, last_digest: str, uid: int) -> None:
+    """Remove a file if it still is as the cluster wrote it, and if ``uid`` is root or its owner."""
     with contextlib.suppress(OSError), GuardedPath(path).in_parent() as (directory, name):
-        if _examine(directory, name)[1] == last_digest:
+        status, digest, _ = _examine(directory, name)
+        if status and digest == last_digest and uid in (0, status.st_uid):
             os.unlink(name, dir_fd=directory)

@@ -14,9 +14,9 @@ _PARENTS_MODE: Final = 0o755
 
 
 @contextlib.contextmanager
-def in_parent_as(path: str, account: tuple[int, int]) -> Iterator[tuple[int, str]]:
+def in_parent_as(path: str, account: tuple[int, int], *, create: bool) -> Iterator[tuple[int, str]]:
     """Provide a descriptor of the parent and the name, if the account could create that entry. Raises OSError."""
-    for parent in reversed(PurePath(path).parents):
+    for parent in reversed(PurePath(path).parents) if create else ():
         with walking(parent, follow=True, chosen_by=account[0]) as walk:
             if walk.entry.file is not None:
                 continue

@@ -10,9 +10,11 @@ import time
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from clussvc.deployment.node.private_files import private_files
 from clussvc.linux import archives
 from clussvc.linux.process.launch import Launch
 from clussvc.model.errors import ClusterError
@@ -22,6 +24,7 @@ from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.states import ResourceState
 from clussvc.resources.sdk.jobs import Job
 from clussvc.resources.sdk.probing import ProbedResource
+from clussvc.resources.types.application import file_writer
 from clussvc.resources.types.config_check import Trial
 from clussvc.service.queries.resource_logs.log_file import LogFile
 from tests.adapters.resources.conftest import spec, wait_until
@@ -80,6 +83,41 @@ def test_the_users_own_link_to_a_release_works(driver, top):
     assert (top / "app/releases/1/conf/app.conf").read_text() == "new"
     assert (top / "app/releases/1/conf").owner() == USER
     assert [path.read_text() for path in top.glob("app/releases/1/.note.*/*/note")] == ["local"]
+
+
+def test_a_file_below_the_user_directory_gets_directories_of_the_user(driver, top):
+    app = program(top, UserDirectory=str(top), ConfigFiles=(file("a/b/app.conf", "new"),))
+
+    assert driver.online(app).state is ResourceState.ONLINE
+    assert (top / "app/releases/1/a/b/app.conf").read_text() == "new"
+    assert (top / "app/releases/1/a/b").owner() == USER
+
+
+@pytest.mark.parametrize("path", ["public/note", "public/new/note", "app/roots/note", "app/roots-link/note"])
+def test_below_the_user_directory_neither_a_start_nor_a_hook_writes_where_the_user_cannot(top, path):
+    (top / "app/roots").mkdir(0o755)
+    (top / "app/roots-link").symlink_to(top / "public")
+    values = {"User": USER, "UserDirectory": str(top), "ConfigFiles": (file(f"{top}/{path}", "new"),)}
+    before = sorted(top.rglob("*"))
+
+    with pytest.raises(PermissionError, match="may not change"):
+        next(file_writer.declared_files(values)).write()
+    with pytest.raises(ClusterError, match="may not change"), private_files(values, top / "scratch", bool, keep=True):
+        pass
+
+    assert sorted(top.rglob("*")) == before
+    assert (top / "public/note").read_text() == "public"
+
+
+@pytest.mark.parametrize(("next_id", "stays"), [("first#2", False), ("second", True)])
+def test_a_resource_does_not_remove_roots_files_of_an_earlier_namesake(top, monkeypatch, next_id, stays):
+    monkeypatch.setattr(file_writer, "node_run_directory", lambda resource: top / "private")
+    path = top / "public/app.conf"
+    file_writer.write_files(SimpleNamespace(id="first#1", base_name="app"), {"ConfigFiles": (file(str(path), "a"),)})
+
+    file_writer.write_files(SimpleNamespace(id=next_id, base_name="app"), {"User": USER})
+
+    assert path.exists() is stays
 
 
 def test_a_checkpoint_is_neither_written_nor_read_through_the_users_link(driver, top):
@@ -187,10 +225,11 @@ def test_a_program_with_an_equals_sign_gets_its_loader_variables(driver, top):
     assert seen.read_text() == f"/bin/echo|{value}|0\n"
 
 
-def test_loader_variables_reach_neither_root_nor_a_command_line():
-    launch = Launch(argv=["true"], directory="/", environment={"LD_PRELOAD": "secret"}).for_another_user()
+@pytest.mark.parametrize("name", ["LD_PRELOAD", "OPENSSL_CONF", "KRB5_TRACE", "LANGUAGE"])
+def test_loader_variables_reach_neither_root_nor_a_command_line(name):
+    launch = Launch(argv=["true"], directory="/", environment={name: "../secret"}).for_another_user()
 
-    assert "LD_PRELOAD" not in launch.environment
+    assert name not in launch.environment
     assert "secret" not in " ".join(launch.argv)
 
 
