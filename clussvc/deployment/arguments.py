@@ -20,6 +20,8 @@ class Source:
     revision: int | None = None
     revert: bool = False
     """Instead, each group returns to the revision that it had before the running deployment."""
+    prune: bool = False
+    """The resources that the document's groups lack are deleted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,5 +47,7 @@ class GroupPlan:
     deleted: tuple[str, ...] = ()
     start: tuple[str, ...] = ()
     start_first: tuple[str, ...] = ()
-    """Those of ``start`` that a changed resource is going to depend on."""
+    """Those of ``start`` that a resource which stays is going to depend on."""
     stop: tuple[str, ...] = ()
+    restore_first: tuple[str, ...] = ()
+    """Those of ``stop`` that a revert starts first, because a resource that stays has depended on them."""

@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values, yaml_file
-from cluster_cli.commands.declaration import argument, change, option, query, together
+from cluster_cli.commands.declaration import argument, change, flag, option, query, together
 from cluster_cli.commands.kinds import FILE, GROUP, RESOURCE, Amount, Number
 from cluster_cli.output import render, tables, terminal
 from cluster_cli.output.render import Screen
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from clussvc.deployment.results import RevisionRow
 
 LEVEL: Final = 3
+PRUNE_LEVEL: Final = 4
 DAY_MS: Final = 86_400_000
 NAMES_SHOWN: Final = 4
 
@@ -106,6 +107,7 @@ def _revision_screen(session: Session, group: str, rows: Sequence[RevisionRow], 
 @argument("file", FILE)
 @yaml_file.VARIABLES
 @_TIMES
+@flag("--prune", "Delete the resources that the file's groups no longer have.")
 def apply(
     session: Session,
     file: str,
@@ -113,12 +115,16 @@ def apply(
     var_file: str | None,
     min_healthy_s: int | None,
     ready_timeout_s: int | None,
+    prune: bool,
 ) -> Screen:
     """Roll out the groups in a YAML file, and revert them if they fail.
 
     'cluster deploy FILE' is enough; the FILE - is standard input. New groups are created and started.
     """
     with yaml_file.opened(session, file, var, var_file) as document:
+        if prune:
+            session.require_level(PRUNE_LEVEL)
+            return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s, prune=True))
         session.require_level(LEVEL)
         return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s))
 

@@ -19,10 +19,14 @@ OBJECT: Final = ApiObject("Deployment")
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("document",))
 def apply(
-    document: dict[str, Any], min_healthy_s: float | None = None, ready_timeout_s: float | None = None
+    document: dict[str, Any],
+    min_healthy_s: float | None = None,
+    ready_timeout_s: float | None = None,
+    prune: bool = False,
 ) -> OperationRow:
     """Make the groups of a document match it, one instance at a time. Each must be ready within ``ready_timeout_s``,
     and stay healthy for ``min_healthy_s``, by default the group's MinHealthyTime. Otherwise everything is reverted.
+    With ``prune``, the resources that these groups lack in the document are deleted.
     """
 
 

@@ -107,6 +107,9 @@ def with_placeholder_secrets(config: Config, token: str) -> Config:
         return with_placeholders(holder.private, wholly_secret(config, holder), token)
 
     def one(holder: Any) -> Any:
+        if isinstance(holder, Resource) and holder.replaced:
+            former = {name: value for name, value in holder.replaced.items() if value is not None}
+            holder = replace(holder, replaced={**holder.replaced, **private(replace(holder, private=former))})
         return holder if (values := private(holder)) == holder.private else replace(holder, private=values)
 
     def section(holders: Mapping[Any, Any]) -> dict[Any, Any]:

@@ -34,6 +34,10 @@ class DeploymentHandler(Handler):
 
     @answers(api.deployment.compare)
     def compare(self, source: Source) -> Comparison:
+        from clussvc.deployment.handler.pruning import PRUNE_LEVEL
+
+        if source.prune:
+            self.require_level(PRUNE_LEVEL)
         if source.document is None:
             named = self.resource(source.resource) if source.resource else self.group(source.group)
             raise_if_refused(check_no_instance(self.config, named))

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from typing import Final
 
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.layout import RESOURCES, WISH, Plain
 from clussvc.admin.restore.steps import size_of
 from clussvc.codec import PROPOSAL_BYTES_MAX
+from clussvc.compat.replica_status import settings_pending_restart
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.deployment.handler import revisions
+from clussvc.deployment.handler.pruning import PRUNE_LEVEL
 from clussvc.deployment.handler.target import Target
 from clussvc.deployment.rules import abandoned_revision
-from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.global_update.updates import PinValues
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
@@ -56,6 +59,14 @@ def _refuse_pending_restarts(config: Config, target: Target) -> None:
                 f"resource {resource.name!r} still needs a restart for an earlier change, which a deployment could "
                 f"not revert; run '{command('resource', 'restart', resource.name)}'"
             )
+        for primary, _ in primary_resources_of(config, resource):
+            group = config.groups[primary.group]
+            statuses = [replica.words for replica in primary.standings if replica.node == config.node_name(group.owned)]
+            if primary.persistent_state and any(map(settings_pending_restart, statuses)):
+                raise BadDocument(
+                    f"the server of {primary.name!r} still needs a restart for earlier settings; for the next step, "
+                    f"run '{command('status', group.name)}'"
+                )
 
 
 def catch_up_notes(stored: Config, running: Config, target: Target) -> Iterator[str]:
@@ -93,11 +104,12 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
     start = [key for key in wanted if key not in was_wanted]
     stop = [resource.name for key, resource in was_wanted.items() if key not in wanted]
     members = list(after.resources_of(group.id))
-    graph = graph_of(members)
-    needed = set(providers_closure(graph, changed)) - set(dependents_closure(graph, changed))
+    servers = [resource.id for resource in kept if not has_balancer([resource])]
+    needed = _needed_first(members, servers if stop else changed, changed)
+    former = list(before.resources_of(group.id))
     known = revisions.all_revisions(before, old) if old else []
     is_unproven = old is not None and abandoned_revision(before, old) is not None
-    return GroupPlan(
+    plan = GroupPlan(
         name=group.name,
         revision=known[-1].number + 1 if known else 1,
         restores=target.restores,
@@ -108,11 +120,21 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
         pending_timeout_s=max((resource.pending_timeout_ms // 1_000 for resource in members), default=0),
         changed=_names(after, changed),
         added=tuple(resource.name for resource in members if resource.id not in before.resources),
-        deleted=tuple(target.deleted),
+        deleted=tuple(resource.name for resource in former if resource.name in target.deleted),
         start=_names(after, start),
         start_first=_names(after, (key for key in start if key in needed)),
         stop=tuple(stop),
     )
+    if before.level < PRUNE_LEVEL:
+        return plan
+    was_needed = _names(before, _needed_first(former, servers, changed))
+    return replace(plan, restore_first=tuple(name for name in stop if name in was_needed))
+
+
+def _needed_first(members: list[Resource], users: list[ResourceId], changed: list[ResourceId]) -> set[ResourceId]:
+    """Return the providers of these users that can start before the changed resources have restarted."""
+    graph = graph_of(members)
+    return set(providers_closure(graph, users)) - set(dependents_closure(graph, changed))
 
 
 def _wanted(config: Config, group: Group) -> dict[ResourceId, Resource]:
@@ -191,7 +213,9 @@ def unpin_idle(config: Config, group: Group) -> PinValues:
 
 
 def notes_of(before: Config, running: Config, after: Config, target: Target, *, lists_resources: bool) -> Iterator[str]:
-    """Say what the deployment leaves as it is, although the user may expect otherwise."""
+    """Say what the deployment leaves as it is, although the user may expect otherwise, and what it deletes."""
+    if target.deleted:
+        yield f"These resources are deleted once all instances have passed: {', '.join(target.deleted)}."
     for name, entry in target.groups.items():
         group = after.group_named(name)
         if group is None:
@@ -199,9 +223,12 @@ def notes_of(before: Config, running: Config, after: Config, target: Target, *, 
         listed = {member.casefold() for member in entry.get(RESOURCES, {})}
         others = [one.name for one in after.resources_of(group.id) if one.name.casefold() not in listed]
         if lists_resources and listed and others:
+            remedy = f"To delete a resource: {command('resource', 'delete', others[0])}"
+            if not target.restores and before.level >= PRUNE_LEVEL:
+                remedy = "To delete what the file lacks, deploy it with --prune."
             yield (
                 f"Group '{group.name}' keeps {', '.join(others)}, which the {'revision' if target.restores else 'file'}"
-                f" does not have. To delete a resource: {command('resource', 'delete', others[0])}"
+                f" does not have. {remedy}"
             )
         if any(after.resources_of(group.id)) and not is_wanted(after, group):
             yield f"Group '{group.name}' is set to offline. To start it: {command('group', 'start', group.name)}"

@@ -11,8 +11,10 @@ from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning.rolling_restart import checks_to_restart, farms_in_front_of, needs_restart
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost, RolloutMark
 from clussvc.model.states import ResourceState
+from clussvc.nlb.balancers import has_balancer
 from clussvc.nlb.config.properties import PLANNED_DRAIN_S
 from clussvc.nlb.control import command_host, format_admin_states
 from clussvc.nlb.farm_state import farms
@@ -87,6 +89,8 @@ def replacement(config: Config, group: Group, start: Collection[str], stop: Coll
 
     staying = [member for member in members if member.persistent_state and member not in named(stop)]
     restarted = [member for member in staying if needs_restart(config, member) or member.state is ResourceState.FAILED]
+    if start and stop:
+        restarted += [member for member in staying if _misses_provider(member) and member not in restarted]
     if restarted:
         restarted += [
             check for check in checks_to_restart(config, members) if check in staying and check not in restarted
@@ -97,6 +101,12 @@ def replacement(config: Config, group: Group, start: Collection[str], stop: Coll
         *(updates.OfflineResource(resource=member.id) for member in named(stop)),
         *(updates.OnlineResource(resource=member.id) for member in named(start)),
     ]
+
+
+def _misses_provider(member: Resource) -> bool:
+    """Return whether a server may have suffered from the gap between a provider and its successor."""
+    fails_checks = any(code_in(key) in (FAILED_ATTEMPT, NOT_READY) for key in member.warnings)
+    return not has_balancer([member]) and (fails_checks or member.state is ResourceState.ONLINE_PENDING)
 
 
 def check_now(access: ClusterAccess, groups: Sequence[Group], ticket: str) -> CheckResults:

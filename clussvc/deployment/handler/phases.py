@@ -17,7 +17,7 @@ from clussvc.admin.redaction import redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
-from clussvc.deployment.handler import aftermath, comparison, omissions, revisions
+from clussvc.deployment.handler import aftermath, comparison, omissions, pruning, revisions
 from clussvc.deployment.handler.preflight import preflight
 from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
@@ -68,6 +68,7 @@ class Phases:
         with _as_refusal():
             target = self._target()
             after = self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
+            pruning.require_updated_rules(self._before, after, target.groups, target.deleted)
             running = self._running(target)
             comparison.require_room(self._before, after)
             if running is not self._before:
@@ -84,7 +85,7 @@ class Phases:
                 omissions.require_secrets(self._before, after, target.groups, plans)
                 notes += omissions.notes_of(self._before, target.groups)
                 notes += document_notes(self._before, target.groups)
-        changes = value_changes(running, after, to_show=True) or value_changes(self._before, after, to_show=True)
+        changes = [*value_changes(running, after, to_show=True)] or [*value_changes(self._before, after, to_show=True)]
         values = [encoded(change) for change in changes]
         result: Comparison = {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
         if after.level >= HOOKS_LEVEL:

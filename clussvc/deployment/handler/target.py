@@ -18,7 +18,7 @@ from clussvc.admin.document.layout import ENABLED, PARAMETERS, RESOURCES, WISH, 
 from clussvc.api.requests import Change
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.deployment.arguments import GroupPlan, Source
-from clussvc.deployment.handler import omissions, revisions
+from clussvc.deployment.handler import omissions, pruning, revisions
 from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.rules import abandoned_revision
 from clussvc.model.config import Config, Group, Resource
@@ -51,6 +51,8 @@ class Target:
 def target_of(config: Config, source: Source, plans: Sequence[GroupPlan] = ()) -> Target:
     """Return the target, or with ``plans`` the part of it for those groups. Raises BadDocument or NoSuchRevision."""
     target = _previous(config, plans) if source.revert else _whole_target(config, source)
+    deleted = [name for plan in plans for name in plan.deleted] if plans else target.deleted
+    pruning.detach(config, target.groups, deleted)
     if not plans:
         return target
     entries = {name.casefold(): entry for name, entry in target.groups.items()}
@@ -62,7 +64,7 @@ def target_of(config: Config, source: Source, plans: Sequence[GroupPlan] = ()) -
         for name in plan.start:
             resources.setdefault(spelled.get(name.casefold(), name), {})[WISH] = 1
         groups[plan.name] = entry
-    return Target(groups=groups, deleted=[name for plan in plans for name in plan.deleted])
+    return Target(groups=groups, deleted=deleted)
 
 
 def _whole_target(config: Config, source: Source) -> Target:
@@ -71,6 +73,8 @@ def _whole_target(config: Config, source: Source) -> Target:
     if source.document is not None:
         groups = _groups_of(config, source.document)
         omissions.add_removals(config, groups)
+        if config.level >= pruning.PRUNE_LEVEL and source.prune:
+            deleted = pruning.unlisted_resources(config, groups)
     elif (resource := config.resource_named(source.resource)) is not None:
         entry = {one.name: one for one in source.common} | {PARAMETERS: {one.name: one for one in source.private}}
         groups = {config.groups[resource.group].name: {RESOURCES: {resource.name: entry}}}
@@ -167,7 +171,7 @@ def _previous(config: Config, plans: Sequence[GroupPlan]) -> Target:
 
 def early_changes(config: Config, target: Target) -> list[Change]:
     """Return the changes that start nothing, stop nothing, and that pinned values hide from what runs."""
-    groups = {name: _early_entry(config, name, entry) for name, entry in target.groups.items()}
+    groups = {name: _early_entry(config, name, entry, target.deleted) for name, entry in target.groups.items()}
     changes = changes_to(config, {"groups": groups}, prune=False)
     for change in changes:
         if change.is_a(api.resource.move):
@@ -177,7 +181,7 @@ def early_changes(config: Config, target: Target) -> list[Change]:
     return [change for change in changes if _is_early(config, change)]
 
 
-def _early_entry(config: Config, name: str, entry: Plain) -> Plain:
+def _early_entry(config: Config, name: str, entry: Plain, deleted: Sequence[str]) -> Plain:
     group = config.group_named(name)
     is_running = group is not None and is_wanted(config, group)
     resources = {}
@@ -188,6 +192,8 @@ def _early_entry(config: Config, name: str, entry: Plain) -> Plain:
             late += [ENABLED] if resource.enabled else []
             late += [PARAMETERS] if has_balancer([resource]) else []  # Its hosts all read the same values.
         resources[member] = {key: value for key, value in values.items() if key not in late}
+        if resource is not None and PARAMETERS in late:
+            resources[member][PARAMETERS] = pruning.interim_rules(resource, deleted)
     own = {} if is_running else {key: value for key, value in entry.items() if key != WISH}
     return {**own, RESOURCES: resources}
 

@@ -25,10 +25,16 @@ Instances = Mapping[str, Sequence[Instance]]
 
 
 def plan_document(
-    cluster: Planner, document: dict[str, Any], min_healthy_s: float | None = None, ready_timeout_s: float | None = None
+    cluster: Planner,
+    document: dict[str, Any],
+    min_healthy_s: float | None = None,
+    ready_timeout_s: float | None = None,
+    prune: bool = False,
 ) -> Plan:
     """Plan the deployment of a document."""
-    return _plan(cluster, Source(document=document), min_healthy_s, ready_timeout_s)
+    # The class of a running release 0.4.0 lacks the field.
+    source = Source(document=document, prune=True) if prune else Source(document=document)
+    return _plan(cluster, source, min_healthy_s, ready_timeout_s)
 
 
 def plan_properties(

@@ -101,9 +101,10 @@ def _replace(run: Run, plan: GroupPlan, rollout: Rollout, instance: Instance) ->
     revision = "the previous revision" if is_revert else f"revision {plan.revision}"
     suffix = name.removeprefix(plan.name)
     providers = [resource + suffix for resource in plan.start_first]
+    retired = [resource + suffix for resource in plan.stop]
     change = api.deployment.replace(name, [*plan.start], [*plan.stop])
     try:
-        take_turn(run, rollout, name, change, f"Starting {revision} on {instance.node}...", providers)
+        take_turn(run, rollout, name, change, f"Starting {revision} on {instance.node}...", providers, retired)
     except Lost:
         _end_turn(run, {})
         _report_loss(run, instance)

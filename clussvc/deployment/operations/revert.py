@@ -44,7 +44,8 @@ def _inverse(plan: GroupPlan) -> GroupPlan:
     rolls = plan.rolls and not plan.first
     start = plan.stop if rolls else ()
     deleted = () if plan.first else plan.added
-    return replace(plan, rolls=rolls, start=start, start_first=(), stop=plan.start, deleted=deleted, added=())
+    providers = getattr(plan, "restore_first", ())  # The class of a running release 0.4.0 lacks the field.
+    return replace(plan, rolls=rolls, start=start, start_first=providers, stop=plan.start, deleted=deleted, added=())
 
 
 def _store_previous(run: Run, state: DeploymentState, plans: list[GroupPlan]) -> None:

@@ -71,6 +71,9 @@ class _DeploymentStore(StateStore[DeploymentState]):
         del values["phase"]
         if not state.revert_error:
             del values["revert_error"]  # Release 0.4.0 tests for the key.
+        for plan in values["groups"]:
+            if not plan.get("restore_first"):
+                plan.pop("restore_first", None)  # Release 0.4.0 refuses unknown keys here.
         return values | {state.phase.value: True}
 
 

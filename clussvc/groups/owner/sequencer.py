@@ -246,6 +246,8 @@ class Sequencer:
         # A resource whose monitor died may no longer be running, but its failure is reported only after the next
         # monitor has cleaned up. Do not start its dependents. Dependents that are already running wait for that report.
         uncertain = blocked_by(stopping | unready, resources) if unready else unsupported
+        if self._awaits_retired(group, resources):
+            uncertain = wanted
         starting, dependents = wanted & offline, _dependents(resources, wanted - unsupported)
         self._add_deleted_dependents(dependents, deletions)
         restarting = blocked_by({resource.id for resource in resources if resource.restarting}, resources)
@@ -381,6 +383,12 @@ class Sequencer:
             if not (self.locals[resource.id].stays_failed or self.locals[resource.id].idle)
         }
         return wanted - blocked_by({resource.id for resource in resources} - wanted, resources)
+
+    def _awaits_retired(self, group: Group, resources: Sequence[Resource]) -> bool:
+        """Return whether a rollout is stopping a resource for good. Its successor may need the same port or lock."""
+        if group.rollout is None:
+            return False
+        return any(not resource.persistent_state and not self.locals[resource.id].stopped for resource in resources)
 
     def _stop_order(
         self, resources: Sequence[Resource], wanted: set[ResourceId], dependents: dict[ResourceId, list[ResourceId]]

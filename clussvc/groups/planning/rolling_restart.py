@@ -148,6 +148,9 @@ def _step(
     failed_ms, failure = _last_failure(instance, others)
     fault = _fault(instance, others)
     stopping = instance.move is not None or any(each.restarting for each in members)
+    if instance.rollout is not None:
+        running = (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
+        stopping = stopping or any(member.state in running and not member.persistent_state for member in members)
     late = [each for each in wanted if each.state is not ResourceState.ONLINE]
     hosts = [(farm, host) for farm in in_front for host in farm.hosts if host.node.casefold() == node.casefold()]
     drained = instance.rollout.hosts if instance.rollout else ()

@@ -26,18 +26,24 @@ BUSY_PAUSE_MAX_S: Final = 5.0
 
 
 def take_turn(
-    run: Run, rollout: Rollout, name: str, restart: Change, announcement: str, providers: Sequence[str] = ()
+    run: Run,
+    rollout: Rollout,
+    name: str,
+    restart: Change,
+    announcement: str,
+    providers: Sequence[str] = (),
+    retired: Sequence[str] = (),
 ) -> None:
     """Make the change ``restart`` while the instance is out of service, and wait until it serves again.
 
-    The resources ``providers`` are started first. Raises Failed or Lost.
+    The resources ``providers`` are started first, in place of the ``retired`` ones. Raises Failed or Lost.
     """
     if not ROLLOUT.load(run).has_turn(name):
         _begin(run, rollout, name)
     if current_turn(run).phase is TurnPhase.DRAIN:
         _await_drained(run, rollout)
         run.progress(announcement)
-        _start_providers(run, rollout, providers)
+        _start_providers(run, rollout, providers, retired)
         _restart(run, rollout, restart)
     if current_turn(run).phase is TurnPhase.TRIAL:
         failed_ms = _await_trial(run, rollout)
@@ -128,9 +134,11 @@ def _await_drained(run: Run, rollout: Rollout) -> None:
         draining.await_drained(run, turn.hosts, lambda: _observe(run, rollout, turn.instance))
 
 
-def _start_providers(run: Run, rollout: Rollout, providers: Sequence[str]) -> None:
+def _start_providers(run: Run, rollout: Rollout, providers: Sequence[str], retired: Sequence[str]) -> None:
     if providers:
-        run.change_many([api.resource.online(name) for name in providers])
+        run.change_many([*map(api.resource.offline, retired), *map(api.resource.online, providers)])
+        if retired:
+            waits.require(waits.wait_for(run, "resource offline", retired, rollout.stop_limit_s), "", UNHEALTHY)
         outcome = waits.wait_for(run, "resource online", providers, rollout.limit_s)
         waits.require(outcome, "", UNHEALTHY)
 

@@ -7,9 +7,14 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.replica_status import RESTART_PENDING
 from clussvc.compat.win32 import Win32
+from clussvc.global_update.result import with_resources
+from clussvc.global_update.secret_values import with_placeholder_secrets
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.resources.replicas import ReplicaStatus
 from tests.operations.scenarios.deployment import Deployed, program, web
+from tests.operations.scenarios.rolling_restart import Replicas
 from tests.operations.test_deployment import NODES, deploy, history, on_trial, once, problems, refusal, single, warn
 
 pytestmark = pytest.mark.suite("exhaustive")
@@ -67,6 +72,7 @@ def test_a_return_to_what_still_runs_restarts_nothing(start):
     world = Deployed(web())
     store(world, "/v2")
 
+    assert [value["new"] for value in world.send(api.operation.preview(start))["details"]["values"]] == ["/v1"]
     assert world.run(start)["status"] == "succeeded"
     assert (world.access.starts, world.access.config().resource_named("App").private["CommandLine"]) == ([], "/v1")
 
@@ -136,3 +142,30 @@ def test_the_failure_of_an_instance_is_explained_by_a_change_of_its_group(name, 
 
     assert "changed CommandLine of App" in text
     assert "was not changed" not in text
+
+
+def test_a_replaced_secret_is_hidden_from_the_previews_of_lower_roles():
+    world = Deployed(single())
+    for secret in ("KEY=first-secret", "KEY=second-secret"):
+        world.send(api.resource.set_private("App", [assigned("SecretEnvironment", secret)], []))
+    config = world.access.config()
+
+    assert "first-secret" in str(config.resource_named("App").replaced)
+    assert "first-secret" not in str(with_placeholder_secrets(config, "x").resource_named("App").replaced)
+
+
+def test_a_database_that_has_not_applied_its_settings_is_not_reported_as_up_to_date():
+    world = Replicas()
+    config = world.access.config()
+    primary = config.resource_named("SQL Primary")
+    status = ReplicaStatus(node="NODE1", fitness=0, words=RESTART_PENDING + "shared_buffers")
+    world.access._config = with_resources(config, [replace(primary, standings=(status,))])
+
+    assert "needs a restart" in refusal(world, api.deployment.set_properties("SQL Replica")).message
+
+
+def test_the_stored_plan_has_no_key_that_a_coordinator_of_0_4_0_would_refuse():
+    world = Deployed(single())
+    world.send(deploy("/v2"))
+
+    assert "restore_first" not in world.access.config().operations[-1].progress.state
