@@ -61,7 +61,7 @@ def run(supervisor: Supervisor, argv: Sequence[str], output: Output, *, prepares
     """Run the command in place of CommandLine. A preparation does without the volumes on absent disks."""
     container = Container(cast("Resource", _CommandResource(supervisor)))
     options = container.command_options(supervisor.job.absent_paths, needs_disks=not prepares)
-    line = [*PODMAN, "run", f"--env={MARKER}", *options, "--", container.text(IMAGE), *argv]
+    line = [*PODMAN, "run", "--rm", f"--env={MARKER}", *options, "--", container.text(IMAGE), *argv]
     try:
         supervisor.run(Launch(argv=line, directory="/", environment={}), RunAs(), output)
     finally:

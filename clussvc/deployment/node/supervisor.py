@@ -153,3 +153,6 @@ def _stop_all(streams: dict[int, str], output: Output) -> None:
             _copy(streams, output)
     finally:
         kill_all(_DESCENDANTS, limit_ms=3_000)
+        with contextlib.suppress(ChildProcessError):
+            while os.waitpid(-1, os.WNOHANG)[0]:  # podman takes a zombie for a running container.
+                pass

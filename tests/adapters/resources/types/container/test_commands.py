@@ -1,0 +1,57 @@
+"""Commands in fresh containers, with the real podman and a registry on the loopback interface."""
+
+import json
+import subprocess
+import sys
+
+from clussvc import codec
+from clussvc.deployment.node import launcher
+from tests.adapters.resources.types.application.test_commands import file, job
+from tests.adapters.resources.types.container.test_container import image, left, real  # noqa: F401
+
+REGISTRY = """
+import http.server, json, pathlib, sys
+class Registry(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        is_blob = "/blobs/" in self.path
+        body = pathlib.Path(sys.argv[1], self.path.rpartition(":")[2] if is_blob else "manifest.json").read_bytes()
+        self.send_response(200)
+        self.send_header("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+server = http.server.HTTPServer(("127.0.0.1", 5000), Registry)
+print(flush=True)
+server.serve_forever()
+"""
+
+
+@real
+def test_the_image_is_pulled_and_no_container_is_left(machine, site, image, tmp_path, monkeypatch):  # noqa: F811
+    def run(script, **values):
+        record = launcher.record_of(tmp_path, str(len(script)))
+        record.directory.mkdir(parents=True)
+        record.renew(60)
+        request = json.dumps(
+            codec.to_plain(job("/busybox", "sh", "-c", script, Image="127.0.0.1:5000/app:2", **values))
+        )
+        argv = [*machine[0], sys.executable, "-m", "clussvc.deployment.node.main", record.directory]
+        subprocess.run(argv, input=request, text=True, check=True)
+        assert (left(site)[1:], site.run("podman", "ps", "--all", "--quiet")) == ([], "")
+        assert not record.private.exists()
+        return record.state()
+
+    site.run("podman", "push", "--format=oci", image, f"dir:{tmp_path}/image")
+    (tmp_path / "registries.conf").write_text('[[registry]]\nlocation = "127.0.0.1:5000"\ninsecure = true\n')
+    monkeypatch.setenv("CONTAINERS_REGISTRIES_CONF", str(tmp_path / "registries.conf"))
+    with subprocess.Popen(
+        [*machine[0], sys.executable, "-c", REGISTRY, tmp_path / "image"], stdout=subprocess.PIPE
+    ) as registry:
+        try:
+            registry.stdout.readline()
+            values = {"User": "1234", "SecretEnvironment": ("WORD=correct-horse",), "ConfigFiles": (file("/a", "b"),)}
+            state = run("/busybox id -u; echo ${#WORD}; /busybox cat /a; exit 7", **values)
+            assert (state.exit_status, state.stdout) == (7, "1234\n13\nb"), state
+            assert "did not finish" in run("/busybox sleep 100", timeout_s=3).reason
+        finally:
+            registry.kill()
