@@ -8,11 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc import api
+from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.resources.task_runs import RUNS, Outcome, TaskRecord, TaskRun
 from clussvc.resources.types.task.exporter import metrics
 from tests.cli.fake_access import FakeAccess
 from tests.cli.next_steps.user import covers
+from tests.operations.large_clusters import LargeCluster
 
 TASK = "--type 'Scheduled Task' CommandLine=true Schedule=@daily"
 STOPS = [
@@ -116,3 +119,28 @@ def test_a_deployment_that_restarts_a_provider_names_the_run(user):
     assert "Task Job" not in output(user, "deploy App CommandLine=false --dry-run")
     user.run("cluster res Job /adddep:App")
     assert "Its stop waits" in output(user, "deploy App CommandLine=false --dry-run")
+
+
+def test_patching_names_a_run_and_waits_for_a_long_one_that_begins_later():
+    world = LargeCluster(groups=1, name_length=5)
+    (group,) = (row["name"] for row in world.send(api.group.status()))
+    world.send(api.resource.create("Job", "Scheduled Task", group))
+    world.send(api.resource.set_private("Job", [assigned("CommandLine", "true"), assigned("Schedule", "@daily")], []))
+    world.send(api.resource.online("Job"))
+    record_run(world)
+    assert "Its stop waits" in str(world.send(api.operation.preview(api.patch.run()))["warnings"])
+    record_run(world, 3_600_000, outcome=Outcome.SUCCEEDED)
+    polls = []
+
+    def run_for_minutes(driver, is_before):
+        if not polls:
+            record_run(world)
+        if not polls or (not is_before and driver.last_query and driver.last_query.method == "obstacles"):
+            polls.append(world.send(api.group.status())[0]["node"])
+            if len(polls) == 100:
+                record_run(world, 3_600_000, outcome=Outcome.SUCCEEDED)
+
+    report = world.patch(["NODE1"], at_point=run_for_minutes)
+
+    assert report["status"] == "succeeded", report["error"]
+    assert polls[99] == "NODE1"
