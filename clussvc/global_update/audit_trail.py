@@ -18,10 +18,10 @@ from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.index import changed_keys
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.programs.task_runs import RUNS, TASK_LEVEL
 from clussvc.model.properties import PROPERTIES, display_value
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
-from clussvc.model.resources.task_runs import RUNS, TASK_LEVEL
 from clussvc.model.security.secrets import MASK, masked_value
 from clussvc.model.user_input.config_files import FILES, changed_lines
 

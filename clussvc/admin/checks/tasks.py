@@ -10,8 +10,8 @@ from clussvc.groups.impact.task_runs import running_tasks, tasks_in, with_run_ca
 from clussvc.groups.reporting.what_if import Changed, project
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.programs.task_runs import NOT_PARALLEL, TASK_RUNNING
 from clussvc.model.reports import Report
-from clussvc.model.resources.task_runs import NOT_PARALLEL, TASK_RUNNING
 
 
 def parallel_task_refusal(config: Config, update: Update) -> Report | None:

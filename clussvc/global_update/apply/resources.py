@@ -44,6 +44,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.messages import joined
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.programs.task_runs import RUNS, TASK_LEVEL
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import (
     Report,
@@ -57,7 +58,6 @@ from clussvc.model.reports import (
     type_not_found,
 )
 from clussvc.model.resources.resource_type import check_kinds
-from clussvc.model.resources.task_runs import RUNS, TASK_LEVEL
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests

@@ -7,7 +7,7 @@ from dataclasses import replace
 from clussvc.groups.impact.values import Caution, Impact
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import index_of
-from clussvc.model.resources.task_runs import TASK_RUNNING, TASK_TYPE, Outcome, TaskRecord, TaskRun
+from clussvc.model.programs.task_runs import TASK_RUNNING, TASK_TYPE, Outcome, TaskRecord, TaskRun
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units
 

@@ -27,8 +27,8 @@ from clussvc.groups.owner.unproven import Capabilities
 from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
+from clussvc.model.programs.task_runs import TASK_TYPE, TaskRecord
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
-from clussvc.model.resources.task_runs import TASK_TYPE, TaskRecord
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
 from clussvc.resource_manager import check_policy

@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.compat.win32 import Win32
-from clussvc.model.resources.task_runs import TASK_RUNNING
+from clussvc.model.programs.task_runs import TASK_RUNNING
 from clussvc.model.suggestions import command
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, WaitState
@@ -37,9 +37,10 @@ def require_spare(patch: PatchRun, *, reboots: bool) -> None:
         reasons = obstacles(patch, reboots=reboots)
         if not reasons:
             return
-        if patch.run.now_s() - began_s >= limit_s and _awaits_task(patch, reboots=reboots):
+        waited_s = patch.run.now_s() - began_s
+        if waited_s >= limit_s and _awaits_task(patch, reboots=reboots):
             limit_s = patch.limits.health_timeout_s
-        if patch.run.now_s() - began_s >= limit_s:
+        if waited_s >= limit_s:
             problem = f"The cluster cannot spare {patch.node}. {joined(reasons)}"
             raise Failed(Win32.INVALID_STATE, problem, "cannot-spare-node")
         patch.announce_wait(limit_s, f"until the cluster can spare it. {reasons[0].rstrip('.')}")

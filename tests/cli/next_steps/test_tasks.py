@@ -11,7 +11,7 @@ import pytest
 from clussvc import api
 from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import SetResourceProperties
-from clussvc.model.resources.task_runs import RUNS, Outcome, TaskRecord, TaskRun
+from clussvc.model.programs.task_runs import RUNS, Outcome, TaskRecord, TaskRun
 from clussvc.resources.types.task.exporter import metrics
 from tests.cli.fake_access import FakeAccess
 from tests.cli.next_steps.user import covers
@@ -124,6 +124,7 @@ def test_a_deployment_that_restarts_a_provider_names_the_run(user):
 def test_patching_names_a_run_and_waits_for_a_long_one_that_begins_later():
     world = LargeCluster(groups=1, name_length=5)
     (group,) = (row["name"] for row in world.send(api.group.status()))
+    world.send(api.resource.delete("Job"))
     world.send(api.resource.create("Job", "Scheduled Task", group))
     world.send(api.resource.set_private("Job", [assigned("CommandLine", "true"), assigned("Schedule", "@daily")], []))
     world.send(api.resource.online("Job"))
@@ -140,7 +141,7 @@ def test_patching_names_a_run_and_waits_for_a_long_one_that_begins_later():
             if len(polls) == 100:
                 record_run(world, 3_600_000, outcome=Outcome.SUCCEEDED)
 
-    report = world.patch(["NODE1"], at_point=run_for_minutes)
+    report = world.patch(["NODE1"], at_point=run_for_minutes, PatchHealthTimeout="30min")
 
     assert report["status"] == "succeeded", report["error"]
     assert polls[99] == "NODE1"

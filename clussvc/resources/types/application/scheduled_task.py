@@ -12,7 +12,7 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.task_runs import (
+from clussvc.model.programs.task_runs import (
     LAST_RUN,
     NOT_PARALLEL,
     RUN_REQUEST,

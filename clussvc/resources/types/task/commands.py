@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
-from clussvc.model.resources.task_runs import Outcome
+from clussvc.model.programs.task_runs import Outcome
 from clussvc.model.suggestions import command
 from clussvc.model.user_input import units
 from clussvc.model.user_input.time_zones import find_zone

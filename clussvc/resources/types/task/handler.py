@@ -9,8 +9,8 @@ from clussvc.compat.win32 import Win32
 from clussvc.global_update.updates import SetResourceProperties, Update
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Resource
+from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_LEVEL, TASK_TYPE, TaskRecord
 from clussvc.model.reports import Report
-from clussvc.model.resources.task_runs import RUN_REQUEST, TASK_LEVEL, TASK_TYPE, TaskRecord
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.task import requests
 from clussvc.resources.types.task.overview import describe, tasks

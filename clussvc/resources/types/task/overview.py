@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from clussvc.groups.impact.task_runs import run_in_progress, tasks_in
 from clussvc.model.config import Config, Resource
+from clussvc.model.programs.task_runs import RUN_REQUEST, Outcome, TaskRecord
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.model.resources.task_runs import RUN_REQUEST, Outcome, TaskRecord
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.known_types import type_of
 from clussvc.resources.types.task.requests import Task

@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.api.requests import ApiObject, Encoded
 from clussvc.api.support.roles import Role
-from clussvc.model.resources.task_runs import TaskRun
+from clussvc.model.programs.task_runs import TaskRun
 
 OBJECT: Final = ApiObject("Task")
 

@@ -13,7 +13,7 @@ from typing import Final
 
 from clussvc import masking
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.task_runs import LAST_RUN, RUN_REQUEST, RUNS, TASK_LEVEL, Outcome, TaskRecord, TaskRun
+from clussvc.model.programs.task_runs import LAST_RUN, RUN_REQUEST, RUNS, TASK_LEVEL, Outcome, TaskRecord, TaskRun
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.settings import Values

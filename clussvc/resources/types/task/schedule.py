@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from functools import lru_cache
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.task_runs import TaskRecord
+from clussvc.model.programs.task_runs import TaskRecord
 from clussvc.resources.sdk.cron import CronSchedule
 
 

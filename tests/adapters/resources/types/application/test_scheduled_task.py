@@ -10,7 +10,7 @@ from datetime import datetime
 import pytest
 
 from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, TakeOffline, TerminateResource
-from clussvc.model.resources.task_runs import RUN_REQUEST, RUNS, TaskRecord
+from clussvc.model.programs.task_runs import RUN_REQUEST, RUNS, TaskRecord
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import complete_private

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from clussvc.model.monitor_messages import CheckpointSpec, ProviderSpec
-from clussvc.model.resources.task_runs import BEGUN
+from clussvc.model.programs.task_runs import BEGUN
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import built_in_type
 from clussvc.resources.types.vm.virtual_machine import QEMU

@@ -1,0 +1,1 @@
+"""The stored state of the types that run a program."""
