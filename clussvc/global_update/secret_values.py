@@ -106,10 +106,16 @@ def with_placeholder_secrets(config: Config, token: str) -> Config:
     def private(holder: Holder) -> dict[str, PropertyValue]:
         return with_placeholders(holder.private, wholly_secret(config, holder), token)
 
+    def former(resource: Resource, values: Mapping[str, PropertyValue | None]) -> dict[str, PropertyValue | None]:
+        present = {name: value for name, value in values.items() if value is not None}
+        return {**values, **private(replace(resource, private=present))}
+
     def one(holder: Any) -> Any:
         if isinstance(holder, Resource) and holder.replaced:
-            former = {name: value for name, value in holder.replaced.items() if value is not None}
-            holder = replace(holder, replaced={**holder.replaced, **private(replace(holder, private=former))})
+            holder = replace(holder, replaced=former(holder, holder.replaced))
+        if isinstance(holder, Resource) and holder.reload_failure is not None:
+            last_good = former(holder, holder.reload_failure.last_good)
+            holder = replace(holder, reload_failure=replace(holder.reload_failure, last_good=last_good))
         return holder if (values := private(holder)) == holder.private else replace(holder, private=values)
 
     def section(holders: Mapping[Any, Any]) -> dict[Any, Any]:

@@ -111,6 +111,11 @@ class Phases:
             target = self._target()
             return self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
 
+    def reverted(self) -> Config:
+        """Return the configuration as a revert would leave it, without the stored changes that do not run yet."""
+        with _as_refusal():
+            return self._running(self._target())
+
     def stage(self, identifier: str) -> Update:
         """Return the batch with the early changes, the pins and the new revisions."""
         with _as_refusal():

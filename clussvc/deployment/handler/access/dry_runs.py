@@ -43,6 +43,11 @@ def require_permitted(handler: Handler, source: Source, plans: Sequence[GroupPla
     action = next(denied_changes(before, after, groups), None)
     if action is not None:
         raise Refused(denial(handler.caller, action))
+    reverted = Phases(_unprivileged(handler, before), source, plans).reverted()
+    action = next(denied_changes(before, reverted, groups), None)
+    if action is not None:
+        cause = "deploy while an administrator's change waits for a restart, since a revert would"
+        raise Refused(denial(handler.caller, f"{cause} {action}"))
 
 
 def compare_unprivileged(handler: Handler, source: Source) -> Comparison:
