@@ -28,8 +28,9 @@ from clussvc.model.states import ResourceState
 from clussvc.operations.typed_state import to_json
 from clussvc.patching.report import next_window, patch_report, window_obstacle, window_row
 from clussvc.patching.results import PatchHost, PatchJob
-from clussvc.patching.rules import abandoned, batches, continuation, failures, moves
+from clussvc.patching.rules import abandoned, batches, continuation, failures, moves, versions
 from clussvc.patching.rules.checks import Obstacle, recovery_problem, service_obstacles
+from clussvc.patching.values.inventory import Inventory, InventoryQuestion
 from clussvc.patching.values.jobs import Action, HostFacts, HostQuestion, JobQuestion, JobStatus, without_nulls
 from clussvc.patching.values.runs import PATCH_TOPIC, due_window, failed_before, patch_runs
 from clussvc.patching.values.settings import PatchSettings, patch_settings, shown_settings
@@ -38,6 +39,7 @@ from clussvc.resource_manager.hooks.calls import CallHook
 
 if TYPE_CHECKING:
     from clussvc.patching.results import (
+        PatchDifference,
         PatchFailure,
         PatchLimits,
         PatchMove,
@@ -53,6 +55,7 @@ if TYPE_CHECKING:
 SIMULATION_S: Final = 15.0
 """How long an outlook simulates turns. All turns of the largest cluster could take longer than a client waits."""
 _HOSTS: Final = NodeTopic(PATCH_TOPIC, HostQuestion, HostFacts)
+_INVENTORIES: Final = NodeTopic(PATCH_TOPIC, InventoryQuestion, Inventory)
 _JOBS: Final = NodeTopic(PATCH_TOPIC, JobQuestion, JobStatus)
 
 
@@ -197,6 +200,15 @@ class PatchHandler(Handler):
         answer = self.access.inquire({"topic": "ready", "groups": []}, [node])[node]
         unready = {resource: "; ".join(problems) for resource, problems in answer.get("problems", {}).items()}
         return {"silent": answer.get("silent", ""), "unready": unready}
+
+    @answers(api.patch.differences)
+    def differences(self, nodes: list[str], planned: bool = False) -> list[PatchDifference]:
+        named = list(dict.fromkeys(self.node(name).name for name in nodes))
+        others = [node.name for node in self.config.nodes.values() if node.up and node.name not in named]
+        replies = _INVENTORIES.ask(self.access, InventoryQuestion(), named if planned else named + others)
+        inventories = {node: reply for node, reply in replies.items() if not isinstance(reply, NoAnswer)}
+        compare = versions.planned_differences if planned else versions.installed_differences
+        return [encoded(difference) for difference in compare(inventories) if difference.other in named]
 
     @answers(api.patch.failures)
     def failures(self, since_ms: int = 0) -> list[PatchFailure]:

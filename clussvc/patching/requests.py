@@ -10,6 +10,7 @@ from clussvc.api.support.roles import Role
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
     from clussvc.patching.results import (
+        PatchDifference,
         PatchFailure,
         PatchJob,
         PatchNodeState,
@@ -66,6 +67,11 @@ def node_state(name: str, groups: list[str] | None = None) -> PatchNodeState:
 @OBJECT.query()
 def readiness(name: str) -> PatchReadiness:
     """Run the node's readiness checks for all resources that it may own."""
+
+
+@OBJECT.query()
+def differences(nodes: list[str], planned: bool = False) -> list[PatchDifference]:
+    """Return where these nodes' package versions differ from any node's, or will by the run's ``planned`` updates."""
 
 
 @OBJECT.query()

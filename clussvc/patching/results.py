@@ -7,10 +7,12 @@ from typing import Literal, NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.patching.rules.checks import Obstacle
 from clussvc.patching.rules.failures import GroupFailure
+from clussvc.patching.rules.versions import Difference
 from clussvc.patching.values.stored_report import OpenTurn
 
 PatchObstacle = Encoded[Obstacle]
 PatchFailure = Encoded[GroupFailure]
+PatchDifference = Encoded[Difference]
 PatchOpenTurn = Encoded[OpenTurn]
 
 
@@ -77,7 +79,7 @@ class PatchStatus(TypedDict):
 
 
 class PatchHost(TypedDict, total=False):
-    """What a node reports about its machine. ``unmanaged`` is why it refuses apt, dnf and reboots, and ``pending``
+    """What a node reports about its machine. ``unmanaged`` is why it refuses updates and reboots, and ``pending``
     has the updates in its package lists, which are not refreshed for this. ``enabled_units`` start clustered servers at
     boot.
     """
@@ -185,6 +187,8 @@ class PatchJob(TypedDict, total=False):
     pending: int | None
     packages: list[str]
     package_count: int
+    kept_back: list[str]
+    kept_back_count: int
     started_units: list[str]
     reused: bool
     reboot_reason: str

@@ -108,6 +108,7 @@ ARGUMENTS = {
     "Deployment.server_restarts": ("WEB",),
     "Deployment.preflight": ({"resource": "App"}, []),
     "Patch.outlook": ({}, None, True),
+    "Patch.differences": (["NODE1"],),
     **dict.fromkeys(("Patch.obstacles", "Patch.node_state", "Patch.failbacks", "Patch.readiness"), ("NODE1",)),
     "Operation.show": (1,),
     "Operation.leftovers": (1,),

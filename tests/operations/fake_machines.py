@@ -20,6 +20,7 @@ class FakeMachines:
         self.access, self._inquire = access, access.inquire
         self.facts = {"unmanaged": "", "manager": "apt", "starts_at_boot": True, "pending": ["nginx"]}
         self.replies = {}
+        self.inventories = {}
         self.unready = {}
         """The problems that the readiness checks find, by node and resource."""
         self.jobs = {}
@@ -43,6 +44,8 @@ class FakeMachines:
         node = config.node_named(name)
         if not node.up:
             return {"silent": "it is unreachable"}
+        if "inventory" in question:
+            return self.inventories.get(name, self.facts)
         if action is None:
             self.question = question
             return self.facts

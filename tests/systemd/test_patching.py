@@ -216,6 +216,36 @@ def test_an_update_that_breaks_a_service_spares_its_last_node(site):
     first.sh("cluster patch")
 
 
+def test_a_damaged_standby_stops_the_run_until_it_is_repaired(site):
+    first = site.hosts["node1"]
+    for host in site.hosts.values():
+        host.sh("cp /bin/sleep /opt/run")
+    first.sh("cluster group create SPARE")
+    first.sh("cluster res Spare /create /group:SPARE '/type:Generic Application' /priv 'CommandLine=/opt/run 9'")
+    patch = "cluster patch --command 'chmod -x /opt/run' --reboot never"
+
+    output = first.sh(patch, fails=True)
+
+    (damaged,) = (name for name, host in site.hosts.items() if host.run("test", "-x", "/opt/run").returncode)
+    assert f"{damaged} is no longer ready for Spare" in output
+    site.hosts[damaged].sh("chmod +x /opt/run")
+    assert "The update was not repeated" in first.sh(f"{patch} --nodes {damaged}")
+
+
+def test_a_stale_mirror_is_refused_and_a_held_package_is_reported(site):
+    first = site.hosts["node1"]
+    sources = first.sh("cat /etc/apt/sources.list")
+    first.write("/etc/apt/sources.list", "")
+    site.publish()
+
+    assert "would get different versions of demo" in first.sh("cluster patch", fails=True)
+
+    first.write("/etc/apt/sources.list", sources)
+    output = first.sh("apt-mark hold demo; cluster patch --reboot never")
+    assert "node1: These updates were kept back: demo." in output
+    assert "have different versions of demo" in output
+
+
 def test_a_node_that_does_not_return_stops_the_run(site):
     options = "--command 'systemctl disable clussvc' --reboot always --reboot-timeout 20s"
     site.hosts["node2"].sh(f"cluster patch {options} --no-wait")
@@ -228,3 +258,10 @@ def test_a_node_that_does_not_return_stops_the_run(site):
     survivor = report["nodes"][1]["node"]
     assert sorted(site.states(survivor)) == ["Down", "Up", "Up"]
     site.hosts[survivor].sh("cluster status SOLO --check-online")
+
+    boots = site.boots()
+    site.hosts[lost].sh("systemctl enable --now clussvc")
+    eventually(lambda: "Down" not in site.states(survivor), "it has rejoined", timeout_s=60)
+    site.hosts[survivor].sh(f"cluster patch {options} --nodes {lost}")
+    assert site.boots() == boots
+    site.hosts[lost].sh("systemctl is-enabled clussvc")

@@ -49,7 +49,7 @@ class _Setting(Anything):
 _COMMAND: Final = _Setting("command", PARSERS["PatchCommand"])
 _LIMIT: Final = _Setting("duration", PARSERS["PatchUpdateTimeout"])
 _SETTINGS: Final = together(
-    option("--command", _COMMAND, "Update each node with this shell command, instead of apt or dnf."),
+    option("--command", _COMMAND, "Update each node with this shell command, instead of apt, dnf or zypper."),
     option("--before", _COMMAND, "Run this shell command on each drained node before its update."),
     option("--after", _COMMAND, "Run this shell command on each node before it is resumed."),
     option("--reboot", Choice(*REBOOT_POLICIES), "When to reboot a node; if-needed by default."),

@@ -70,7 +70,7 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
 
 def status(session: Session, patching: PatchStatus) -> str:
     """Show the settings, the next window and the latest run."""
-    settings = patching["settings"] | {"PatchCommand": patching["settings"]["PatchCommand"] or "(apt or dnf)"}
+    settings = patching["settings"] | {"PatchCommand": patching["settings"]["PatchCommand"] or "(apt, dnf or zypper)"}
     window = patching["next_window"]
     due = patching["due_window"]
     run = patching["last_run"]

@@ -14,6 +14,7 @@ ENVIRONMENT: Final = {
     "DEBIAN_FRONTEND": "noninteractive",
     "APT_LISTCHANGES_FRONTEND": "none",
     "UCF_FORCE_CONFFOLD": "1",
+    "ZYPP_LOCK_TIMEOUT": "60",
 }
 """Keeps package managers and their helpers from asking, and their output in the language that is parsed."""
 

@@ -23,12 +23,18 @@ from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
 from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
+from clussvc.patching.node.managers import zypper
+from clussvc.patching.node.managers.base import PackageManager
+from clussvc.patching.node.saved_updates import load_updates, save_updates
+from clussvc.patching.values.inventory import Updates
 from clussvc.patching.values.jobs import Action, JobPhase, JobRequest, JobState, without_nulls
+from clussvc.patching.values.sentences import listed
 from clussvc.service.priority import reset_priority
 
 LOG_BYTES_MAX: Final = 1 << 20
 """A longer log replaces the file ``.log.1``, so a job keeps at most twice as much."""
 PACKAGES_REPORTED_MAX: Final = 300
+KEPT_BACK_REPORTED_MAX: Final = 15
 POLL_INTERVAL_S: Final = 0.5
 
 
@@ -42,7 +48,8 @@ class Job:
     def __init__(self, path: Path, request: JobRequest) -> None:
         self._path = path
         self._request = request
-        self._manager = packages.find_manager() if request.service_unit else None
+        cluster = request.environment.get("CLUSSVC_CLUSTER", "")
+        self._manager = packages.find_manager(cluster) if request.service_unit else None
         self._state = JobState(service=request.service, unit=request.unit)
 
     def run(self) -> None:
@@ -74,12 +81,16 @@ class Job:
     def _check(self) -> None:
         manager = self._require_manager()
         self._await_lock()
-        self._execute(manager.refresh, f"{manager.name} could not refresh its package lists, and")
-        pending = manager.pending()
-        if pending != []:
+        self._execute(manager.refresh(), f"{manager.name} could not refresh its package lists, and")
+        self._await_lock()
+        updates = manager.updates()
+        count = 1 if updates is None else len(updates.versions)
+        if count:
             self._await_lock()
-            self._execute(manager.download, f"{manager.name} could not download the updates, and")
-        count = 1 if pending is None else len(pending)
+            self._execute(manager.download(), f"{manager.name} could not download the updates, and")
+        if updates is not None:
+            save_updates(self._path.parent, updates)
+        self._record_kept_back(updates)
         self._save(replace(self._state, pending=count, reboot_reason=self._reboot_reason()))
 
     def _update(self) -> None:
@@ -89,9 +100,11 @@ class Job:
         units = host.running_units() if self._request.service_unit else set()
         try:
             if manager is None or self._request.command:
-                self._run_command()
+                self._install(("/bin/sh", "-c", self._request.command), "the command")
             else:
-                self._execute(manager.upgrade, manager.name)
+                self._require_checked_versions(manager)
+                self._install(manager.upgrade(), manager.name)
+                self._record_kept_back(manager.updates())
         finally:
             changed = packages.changed_packages(before, manager.installed() if manager else {})
             self._log("".join(f"{line}\n" for line in changed).encode(), suffix=".packages")
@@ -99,7 +112,46 @@ class Job:
                 replace(self._state, packages=tuple(changed[:PACKAGES_REPORTED_MAX]), package_count=len(changed))
             )
         started = sorted(host.running_units() - units) if units else []
-        self._save(replace(self._state, started_units=tuple(started[:10]), reboot_reason=self._reboot_reason()))
+        reason = self._reboot_reason() or self._state.reboot_reason
+        self._save(replace(self._state, started_units=tuple(started[:10]), reboot_reason=reason))
+
+    def _require_checked_versions(self, manager: PackageManager) -> None:
+        """Refuse versions that the other nodes do not get. A timer may have refreshed the lists since the check."""
+        checked = load_updates(self._path.parent)
+        if checked is None:
+            return
+        pending = manager.pending() or {}
+        changed = [name for name, version in pending.items() if checked.versions.get(name) != version]
+        if self._path.with_name(f"{Action.BEFORE.value}.json").exists():
+            # The hook may have released a held package or enabled a repository.
+            changed = [name for name in changed if name in checked.versions]
+        if changed:
+            names = listed([f"{name} {pending[name]}" for name in changed])
+            raise JobFailed(
+                f"its package lists have changed since the run began, and now offer {names}. "
+                "Continue without --nodes, so that all nodes get the same versions"
+            )
+
+    def _record_kept_back(self, updates: Updates | None) -> None:
+        names = updates.kept_back if updates else ()
+        self._log("".join(f"Kept back: {name}\n" for name in names).encode())
+        self._save(replace(self._state, kept_back=names[:KEPT_BACK_REPORTED_MAX], kept_back_count=len(names)))
+
+    def _install(self, argv: Sequence[str], title: str) -> None:
+        """Run the update. An administrator's command passes on the exit status of zypper."""
+        if not isinstance(self._manager, zypper.Zypper) and "zypper" not in self._request.command:
+            self._execute(argv, title)
+            return
+        for _ in range(zypper.RUNS_MAX):
+            status = self._spawn(argv)
+            if status != zypper.RUN_AGAIN:
+                break
+        if status == zypper.REBOOT_NEEDED:
+            self._save(replace(self._state, reboot_reason="zypper has installed a patch that needs it"))
+        elif status in zypper.FAILURES:
+            raise JobFailed(f"{title} exited with status {status} ({zypper.FAILURES[status]})")
+        else:
+            _require_success(title, status)
 
     def _reboot(self) -> None:
         self._require_machine()
@@ -117,10 +169,10 @@ class Job:
         if not self._request.service_unit:
             raise JobFailed("the cluster service does not run as a systemd service of its own machine")
 
-    def _require_manager(self) -> packages.PackageManager:
+    def _require_manager(self) -> PackageManager:
         self._require_machine()
         if self._manager is None:
-            raise JobFailed("it has neither apt nor dnf")
+            raise JobFailed("it has none of apt, dnf and zypper")
         return self._manager
 
     def _reboot_reason(self) -> str:
@@ -141,6 +193,9 @@ class Job:
             time.sleep(POLL_INTERVAL_S)
 
     def _execute(self, argv: Sequence[str], title: str, *, may_be_killed: bool = False) -> None:
+        _require_success(title, self._spawn(argv), may_be_killed=may_be_killed)
+
+    def _spawn(self, argv: Sequence[str]) -> int:
         """Run a program without input or a terminal, so that a question fails instead of waiting."""
         self._save(replace(self._state, began=True, progress=""))
         environment = os.environ | host.ENVIRONMENT | self._request.environment
@@ -154,10 +209,7 @@ class Job:
             start_new_session=True,
         ) as process:
             self._copy_output(process)
-        if process.returncode > 0:
-            raise JobFailed(f"{title} exited with status {process.returncode}")
-        if process.returncode < 0 and not may_be_killed:
-            raise JobFailed(f"{title} was killed by signal {-process.returncode}")
+        return process.returncode
 
     def _copy_output(self, process: subprocess.Popen[bytes]) -> None:
         """Copy until the program exits. A daemon that it has started may keep the pipe open for ever."""
@@ -183,6 +235,13 @@ class Job:
     def _save(self, state: JobState) -> None:
         self._state = state
         replace_file(self._path, json.dumps(without_nulls(to_json(state))).encode(), mode=0o600, durable=True)
+
+
+def _require_success(title: str, status: int, *, may_be_killed: bool = False) -> None:
+    if status > 0:
+        raise JobFailed(f"{title} exited with status {status}")
+    if status < 0 and not may_be_killed:
+        raise JobFailed(f"{title} was killed by signal {-status}")
 
 
 def main() -> None:

@@ -28,6 +28,8 @@ from clussvc.operations.arguments import unpack
 from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
 from clussvc.patching.node.earlier_jobs import EarlierJobs, record_command
+from clussvc.patching.node.saved_updates import load_updates
+from clussvc.patching.values.inventory import Inventory
 from clussvc.patching.values.jobs import (
     Action,
     HostFacts,
@@ -60,8 +62,10 @@ Payload = Mapping[str, Any]
 
 def answer_patch(access: ClusterAccess, directory: Path, question: Payload) -> Payload:
     """Answer the query. ``directory`` has the files of the jobs."""
+    if "inventory" in question:
+        return to_json(_inventory(access, directory))
     if "action" not in question:
-        return to_json(_facts(from_json(HostQuestion, question)))
+        return to_json(_facts(from_json(HostQuestion, question), access.config().name))
     try:
         job = from_json(JobQuestion, question)
     except ValueError:
@@ -76,8 +80,7 @@ def _job(access: ClusterAccess, directory: Path, question: JobQuestion) -> JobSt
     run = next((run for run in patch_runs(access.config()) if run.number == question.operation), None)
     if run is None or run.ended:
         return JobStatus(silent="it does not know this patch run yet")
-    # The time makes the name unique even if a restored cluster uses the number again.
-    path = directory / f"{run.started_ms}-{run.number}" / f"{question.action.value}.json"
+    path = _run_directory(directory, run) / f"{question.action.value}.json"
     with _STARTING:
         obstacle = "" if path.exists() else _start(access, run, path)
     job = _state_of(path) if path.exists() else JobState(progress=obstacle)
@@ -103,15 +106,31 @@ def _is_outdated() -> bool:
     return release["runs"] != release["installed"]
 
 
-def _facts(question: HostQuestion) -> HostFacts:
+def _run_directory(directory: Path, run: Operation) -> Path:
+    # The time makes the name unique even if a restored cluster uses the number again.
+    return directory / f"{run.started_ms}-{run.number}"
+
+
+def _inventory(access: ClusterAccess, directory: Path) -> Inventory:
+    config = access.config()
+    manager = packages.find_manager(config.name) if host.service_unit() else None
+    if manager is None:
+        return Inventory()
+    run = next((run for run in patch_runs(config) if not run.ended), None)
+    updates = load_updates(_run_directory(directory, run)) if run else None
+    return Inventory(platform=packages.platform_name(), installed=manager.versions(), updates=updates)
+
+
+def _facts(question: HostQuestion, cluster: str) -> HostFacts:
     unit = host.service_unit()
     if not unit:
         return HostFacts(unmanaged=_UNMANAGED)
-    manager = packages.find_manager()
+    manager = packages.find_manager(cluster)
+    pending = manager.pending(PENDING_TIMEOUT_S) if manager and question.pending else None
     return HostFacts(
         manager=manager.name if manager else "",
         starts_at_boot=host.starts_at_boot(unit),
-        pending=manager.pending(PENDING_TIMEOUT_S) if manager and question.pending else None,
+        pending=None if pending is None else sorted(pending),
         reboot_reason=packages.reboot_reason(manager, _booted_s()) if question.details else "",
         enabled_units=tuple(filter(host.starts_at_boot, question.units)),
     )

@@ -53,7 +53,16 @@ def _restore_service(patch: PatchRun, *, is_cancelled: bool) -> str:
     if not turn.phase.is_final:
         paused = _wind_down(patch, is_cancelled=is_cancelled)
         failed_groups.move_back(patch, may_resume=False)
-    return f"{failed_groups.describe(patch)} {paused}".strip()
+    return f"{failed_groups.describe(patch)} {paused or _still_paused(patch)}".strip()
+
+
+def _still_paused(patch: PatchRun) -> str:
+    """Describe the node that an earlier run has left out of service, if this one has ended before its turn."""
+    first = report.load(patch).nodes[0]
+    if first.outcome is not Outcome.NOT_STARTED:
+        return ""
+    present = patch.node_state(first.node)
+    return sentences.stays_paused(first.node, present.withheld) if present.left_over else ""
 
 
 def _wind_down(patch: PatchRun, *, is_cancelled: bool) -> str:

@@ -56,6 +56,7 @@ def run_job(patch: PatchRun, action: Action, announcement: str) -> JobStatus:
 
 
 def _record_update(patch: PatchRun, job: JobStatus) -> None:
+    report.note_kept_back(patch, job)
     started = job.started_units
     if started:
         note = (

@@ -108,14 +108,14 @@ def _require_able(row: PlannedNode, limits: Limits, if_down: str) -> None:
         problem = f"{node} cannot be patched: {host.silent or 'it is not up'}."
         raise Failed(Win32.INVALID_STATE, f"{problem} {if_down}", "node-is-down")
     if host.unmanaged and not (limits.has_command and limits.reboot is RebootPolicy.NEVER):
-        problem = f"{node} refuses to run apt or dnf and to reboot, because {host.unmanaged}."
+        problem = f"{node} refuses to update packages and to reboot, because {host.unmanaged}."
         raise Failed(
             Win32.NOT_SUPPORTED, f"{problem} It can only run your own --command, with --reboot never.", "not-supported"
         )
     if not host.manager and not limits.has_command:
         raise Failed(
             Win32.NOT_SUPPORTED,
-            f"{node} has neither apt nor dnf. Give the update command with --command.",
+            f"{node} has none of apt, dnf and zypper. Give the update command with --command.",
             "not-supported",
         )
 

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from clussvc.model.user_input.phrases import abbreviated
 from clussvc.operations.run import RESULT_BYTES_MAX
 from clussvc.patching.operations import moved_groups
 from clussvc.patching.operations.patch_run import PatchRun
+from clussvc.patching.values.jobs import JobStatus
 from clussvc.patching.values.stored_report import (
     Move,
     NodeRow,
@@ -71,6 +73,13 @@ def note_pending_reboot(patch: PatchRun, reason: str) -> None:
     """Record why the current node still needs a reboot, if it does."""
     if reason:
         add_note(patch, f"It still needs a reboot, because {reason}.")
+
+
+def note_kept_back(patch: PatchRun, job: JobStatus) -> None:
+    """Record the updates that the package manager of the current node has left out."""
+    if job.kept_back:
+        names = abbreviated(job.kept_back, len(job.kept_back), job.kept_back_count)
+        add_note(patch, f"These updates were kept back: {names}.")
 
 
 def record_outcome(patch: PatchRun, outcome: Outcome) -> None:

@@ -5,11 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from clussvc import api
 from clussvc.compat.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
 from clussvc.operations.run import Run
-from clussvc.patching.operations import draining, jobs, readiness, report, resuming, trials
+from clussvc.patching.operations import draining, jobs, readiness, report, resuming, trials, versions
 from clussvc.patching.operations.patch_run import NodeState, PatchRun, among
 from clussvc.patching.operations.state import Phase, RebootPolicy, Trial, Turn
 from clussvc.patching.values.jobs import Action
@@ -21,12 +22,10 @@ CONFIRM_WAIT_S: Final = 60.0
 def check_node(run: Run, node: str) -> None:
     """Begin the node's turn. Download the updates while it still serves, and skip it if there is nothing to do."""
     patch = PatchRun(run)
-    if patch.node != node:
-        trials.require_sound(patch)
-        present = _require_open_window(patch, node)
-        _continue_turn(patch, node)
-        doubtful = present.left_over or node in patch.state.continued
-        patch.save_turn(Turn(node=node, began_ms=present.at_ms, doubtful=doubtful))
+    is_first = node == patch.state.order[0] and report.row_of(patch, node).outcome is Outcome.NOT_STARTED
+    if is_first and len(patch.state.order) > 1 and not patch.limits.has_command:
+        _check_all(patch)
+    _begin_turn(patch, node)
     if patch.turn.phase is Phase.SKIPPED:
         return
     report.save_row(patch, replace(report.row_of(patch), outcome=Outcome.RUNNING))
@@ -35,7 +34,8 @@ def check_node(run: Run, node: str) -> None:
     job = jobs.run_job(patch, Action.CHECK, "Checking for updates")
     if job.pending or patch.limits.reboot.reboots(job.reboot_reason) or patch.turn.doubtful:
         return
-    patch.progress("It is up to date.")
+    patch.progress("All of its updates are kept back." if job.kept_back else "It is up to date.")
+    report.note_kept_back(patch, job)
     report.note_pending_reboot(patch, job.reboot_reason)
     _try_again(patch)
     report.record_outcome(patch, Outcome.UP_TO_DATE)
@@ -112,6 +112,7 @@ def confirm_groups(run: Run, _parameter: None) -> None:
     """Fail unless every group that the run has moved is online, even one that was broken before."""
     patch = PatchRun(run)
     trials.require_sound(patch)
+    versions.note_differences(patch)
     moved = report.moved_names(patch)
     groups = set(patch.node_state().owners) if moved is None else moved & patch.wanted_groups()
     if not groups:
@@ -129,6 +130,29 @@ def miss_window(_run: Run, problem: str) -> None:
 
 
 OF_EACH_NODE: Final = (check_node, drain_node, update_node, reboot_node, resume_node)
+
+
+def _check_all(patch: PatchRun) -> None:
+    """Refresh and download on all nodes at once, so that what is published during the run reaches none of them."""
+    order = patch.state.order
+    _require_open_window(patch, order[0])
+    for node in order:
+        patch.run.call(api.patch.job(node, Action.CHECK.value))
+    for node in order:
+        _begin_turn(patch, node)  # A failure belongs to this node.
+        jobs.run_job(patch, Action.CHECK, "Downloading the updates")
+    _begin_turn(patch, order[0])
+    versions.require_same_updates(patch)
+
+
+def _begin_turn(patch: PatchRun, node: str) -> None:
+    if patch.node == node:
+        return
+    trials.require_sound(patch)
+    present = _require_open_window(patch, node)
+    _continue_turn(patch, node)
+    doubtful = present.left_over or node in patch.state.continued
+    patch.save_turn(Turn(node=node, began_ms=present.at_ms, doubtful=doubtful))
 
 
 def _continue_turn(patch: PatchRun, node: str) -> None:

@@ -118,6 +118,8 @@ class JobState:
     pending: int | None = None
     packages: tuple[str, ...] | None = None
     package_count: int = 0
+    kept_back: tuple[str, ...] = ()
+    kept_back_count: int = 0
     started_units: tuple[str, ...] = ()
     reused: bool = False
     """An earlier run has done the job."""

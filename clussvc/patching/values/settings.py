@@ -59,7 +59,7 @@ DEFAULTS: Final = {name: default for name, (_, _, default) in _RUN_SETTINGS.item
     "PatchTimeZone": "UTC",
 }
 DOCS: Final = {
-    "PatchCommand": "The shell command that updates a node. If unset: apt or dnf.",
+    "PatchCommand": "The shell command that updates a node. If unset: apt, dnf or zypper.",
     "PatchBefore": "The shell command that runs on a node before its update. A failure stops the run.",
     "PatchAfter": "The shell command that runs on a node after its update. A failure stops the run.",
     "PatchReboot": "When a patched node reboots: if-needed, always or never.",
@@ -77,7 +77,7 @@ class PatchSettings:
     """The settings of one run."""
 
     command: str
-    """The shell command that updates a node. If it is empty, apt or dnf does."""
+    """The shell command that updates a node. If it is empty, apt, dnf or zypper does."""
     before: str
     after: str
     reboot: str

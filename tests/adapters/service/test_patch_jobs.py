@@ -40,7 +40,7 @@ def start(world, command):
 
 @pytest.mark.parametrize("settings", [{}, {"PatchReboot": "never"}, {"PatchCommand": "true"}])
 def test_a_node_that_shares_its_machine_refuses_the_run(world, settings):
-    with pytest.raises(Failed, match="refuses to run apt or dnf and to reboot"):
+    with pytest.raises(Failed, match="refuses to update packages and to reboot"):
         world.send(api.patch.run_with(settings, None, True))
 
 
@@ -154,3 +154,27 @@ def test_another_command_or_a_resume_starts_over(continued, world):
     world.send(api.node.resume("NODE1"))
     assert continued.patch(": other") == ALL_STEPS
     assert continued.boots == 3
+
+
+@pytest.mark.parametrize(
+    ("statuses", "error", "reboots"),
+    [
+        ([102], "", True),
+        ([103, 0], "", False),
+        ([103, 102], "", True),
+        ([103, 103, 103], "status 103 (zypper asked to be run again 3 times)", False),
+        ([106], "status 106 (a repository could not be refreshed)", False),
+        ([4], "status 4", False),
+    ],
+)
+def test_a_command_passes_on_the_exit_status_of_zypper(tmp_path, statuses, error, reboots):
+    left = tmp_path / "left"
+    left.write_text("".join(f"{status}\n" for status in statuses))
+    command = f"zypper() {{ read status <{left}; sed -i 1d {left}; return $status; }}; zypper patch"
+
+    job_main.Job(tmp_path / "job.json", JobRequest(action=Action.UPDATE, command=command)).run()
+
+    job = json.loads((tmp_path / "job.json").read_text())
+    assert job["error"].removeprefix("the command exited with ") == error
+    assert bool(job["reboot_reason"]) == reboots
+    assert left.read_text() == ""

@@ -9,7 +9,7 @@ import {
 
 const TONES = { running: "info", succeeded: "good", patched: "good", "up to date": "good", failed: "bad" };
 const SETTINGS = [
-  ["command", "PatchCommand", "Update command", "A shell command that runs as root. If it is empty, apt or dnf runs."],
+  ["command", "PatchCommand", "Update command", "A shell command that runs as root. If it is empty, apt, dnf or zypper runs."],
   ["before", "PatchBefore", "Pre-update hook", "Runs on each drained node before its update."],
   ["after", "PatchAfter", "Post-update hook", "Runs on each node before it is resumed."],
   ["reboot", "PatchReboot", "Reboot"],
@@ -87,7 +87,7 @@ async function load(refresh) {
     label: "Start the run",
     then: refresh,
   });
-  const shown = (name) => (settings[name] ? h("bdi", settings[name]) : name === "PatchCommand" ? "apt or dnf" : "None");
+  const shown = (name) => (settings[name] ? h("bdi", settings[name]) : name === "PatchCommand" ? "apt, dnf or zypper" : "None");
   return [
     pageHeader("Patching", { subtitle: "Updates and reboots the nodes, one at a time.", actions: [start] }),
     run && reportCard(run),
