@@ -38,6 +38,7 @@ FOREIGN = {
     "types/printing/": {"on line"},
     "types/script/": {"TypeError: open() got an unexpected keyword", "TypeError: open() takes 1 positional"},
     "types/shares/": {"vfs objects"},
+    "patching/node/managers/apt.py": {"kept back"},
 }  # fmt: skip
 """Phrases of other programs and libraries that also occur in a string of ours, by a part of the path."""
 

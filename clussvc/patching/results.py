@@ -7,12 +7,12 @@ from typing import Literal, NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.patching.rules.checks import Obstacle
 from clussvc.patching.rules.failures import GroupFailure
-from clussvc.patching.rules.versions import Difference
+from clussvc.patching.rules.versions import VersionDifference
 from clussvc.patching.values.stored_report import OpenTurn
 
 PatchObstacle = Encoded[Obstacle]
 PatchFailure = Encoded[GroupFailure]
-PatchDifference = Encoded[Difference]
+PatchDifference = Encoded[VersionDifference]
 PatchOpenTurn = Encoded[OpenTurn]
 
 

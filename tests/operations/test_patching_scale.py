@@ -16,6 +16,7 @@ from clussvc.patching.operations import stored_state
 from clussvc.patching.operations.failed_groups import REMEMBERED_MAX
 from clussvc.patching.operations.moved_groups import MovedGroups
 from clussvc.patching.operations.state import PatchState, Trial, Turn, obstacle_key
+from clussvc.patching.operations.steps import OF_EACH_NODE
 from clussvc.patching.values.stored_report import NOTES_LOST, NodeRow, StoredReport, fit_report, read_report
 from tests.operations.large_clusters import WIDE_LETTERS, LargeCluster
 
@@ -83,12 +84,17 @@ def test_the_final_check_ignores_a_broken_group_that_has_not_moved():
 def test_a_node_that_the_plan_had_no_time_for_is_named_and_checked_in_its_turn(monkeypatch):
     monkeypatch.setattr("clussvc.patching.handler.SIMULATION_S", 0)
     world = LargeCluster(groups=1)
-    world.machines.on_start = lambda node, action: node == "NODE3" and world.access.kill("NODE2")
+
+    def lose_patched_node(driver, is_before):
+        config = world.access.config()
+        if config.operations[-1].progress.position == len(OF_EACH_NODE) and config.node_named("NODE2").up:
+            world.access.kill("NODE2")
 
     (warning,) = world.send(api.operation.preview(api.patch.run()))["warnings"]
 
     assert "no time to simulate" in warning
-    assert "cannot spare NODE3. Quorum would be lost" in world.patch()["error"]
+    row = world.finish(world.send(api.patch.run_with({"PatchHealthTimeout": "3s"}))["number"], lose_patched_node)
+    assert "cannot spare NODE3. Quorum would be lost" in row["error"]["message"]
 
 
 def test_force_stops_and_starts_all_groups_that_cannot_move(world):

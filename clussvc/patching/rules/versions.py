@@ -11,7 +11,7 @@ from clussvc.patching.values.inventory import Inventory
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Difference:
+class VersionDifference:
     """The packages in which two nodes differ, each as "name (version and other version)". Fields are JSON keys."""
 
     node: str
@@ -27,7 +27,7 @@ class _Package(NamedTuple):
     """Packages of one name and origin should have the same version."""
 
 
-def installed_differences(inventories: Mapping[str, Inventory]) -> list[Difference]:
+def installed_differences(inventories: Mapping[str, Inventory]) -> list[VersionDifference]:
     """Return where nodes of one platform have different versions. A package that a node lacks is no difference."""
     return _differences(
         _Package(node, name, version, inventory.platform)
@@ -36,7 +36,7 @@ def installed_differences(inventories: Mapping[str, Inventory]) -> list[Differen
     )
 
 
-def planned_differences(inventories: Mapping[str, Inventory]) -> list[Difference]:
+def planned_differences(inventories: Mapping[str, Inventory]) -> list[VersionDifference]:
     """Return the differences that the updates would create, except for packages that a node keeps back."""
     return _differences(package for node, inventory in inventories.items() for package in _planned(node, inventory))
 
@@ -51,7 +51,7 @@ def _planned(node: str, inventory: Inventory) -> Iterator[_Package]:
             yield _Package(node, name, updates.versions.get(name, version), (inventory.platform, version))
 
 
-def _differences(packages: Iterable[_Package]) -> list[Difference]:
+def _differences(packages: Iterable[_Package]) -> list[VersionDifference]:
     references: dict[Hashable, _Package] = {}
     by_pair: dict[tuple[str, str], list[str]] = defaultdict(list)
     for package in packages:
@@ -59,5 +59,6 @@ def _differences(packages: Iterable[_Package]) -> list[Difference]:
         if first.version != package.version:
             by_pair[package.node, first.node].append(f"{package.name} ({package.version} and {first.version})")
     return [
-        Difference(node=node, other=other, packages=tuple(sorted(texts))) for (node, other), texts in by_pair.items()
+        VersionDifference(node=node, other=other, packages=tuple(sorted(texts)))
+        for (node, other), texts in by_pair.items()
     ]

@@ -1,0 +1,1 @@
+"""What a patch run verifies on its nodes."""
