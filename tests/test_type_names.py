@@ -41,6 +41,8 @@ MAY_NAME_TYPES = (
     "clussvc.model.resources.cluster_address",
     # What a deploy token may change is decided in one place, so that no type can grant itself more.
     "clussvc.deployment.handler.access",
+    # Hooks and one-off commands run outside a monitor, with the code of the types that have them.
+    "clussvc.deployment.node",
     # The public interface offers Leadership as a base class.
     "clussvc.plugin.replication",
 )

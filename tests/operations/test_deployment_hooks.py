@@ -78,3 +78,10 @@ def test_a_start_waits_for_the_preparations_of_its_group_and_its_directory(world
 
     waiting = {one.name for one in config.resources.values() if PreparationIndex().entries(config, one, node)}
     assert waiting == {"App", "Worker", "Job"}
+
+
+def test_an_image_is_pulled_without_a_hook(world):
+    box = {"Type": "Container", "Parameters": {"Image": "localhost/app:2"}}
+
+    assert world.deploy({"groups": {"BOX": {"Resources": {"Box": box}}}})["status"] == "succeeded"
+    assert [purpose for purpose, _ in world.access.ran] == ["prepare"] * 3

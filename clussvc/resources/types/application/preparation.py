@@ -24,7 +24,7 @@ class PreparationRecords:
     """The files ``done/KEY``, ``failed/KEY`` and ``requested/KEY``. Methods that write raise OSError."""
 
     def __init__(self, node_run_directory: Path) -> None:
-        self._directory = Path(node_run_directory, "preparations")
+        self._directory = Path(node_run_directory, "preparations")  # unguarded: the run directory is root's
 
     def is_done(self, key: str) -> bool:
         """Return whether the preparation has succeeded, and the paths that it provided still exist."""
