@@ -14,8 +14,8 @@ from clussvc.global_update.instances import possible_nodes
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ProviderSpec
-from clussvc.model.resources import program_hooks
-from clussvc.model.resources.program_hooks import HOOKS_LEVEL, IMAGE, PREPARATION_KIND, PREPARE_COMMAND, Values
+from clussvc.model.user_input import program_hooks
+from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, IMAGE, PREPARATION_KIND, PREPARE_COMMAND, Values
 from clussvc.resource_manager.known_types import find_type
 
 

@@ -19,7 +19,7 @@ from clussvc.groups.preparations import is_program
 from clussvc.model.config import Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
-from clussvc.model.resources.program_hooks import HOOKS_LEVEL, TIMEOUT_S_MAX
+from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, TIMEOUT_S_MAX
 
 COMMAND_LENGTH_MAX: Final = 32_768
 

@@ -14,8 +14,8 @@ from clussvc.global_update.instances import possible_nodes, resource_instances
 from clussvc.groups.preparations import is_program
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
-from clussvc.model.resources import program_hooks
-from clussvc.model.resources.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command, release_digest
+from clussvc.model.user_input import program_hooks
+from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command, release_digest
 from clussvc.nlb.balancers import has_balancer
 from clussvc.resource_manager.dependency import graph_of, providers_closure
 

@@ -29,8 +29,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision
-from clussvc.model.resources.program_hooks import HOOKS_LEVEL
 from clussvc.model.states import ResourceState
+from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
 from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from clussvc.deployment.node.records import MARKER
 from clussvc.deployment.node.supervisor import Supervisor
 from clussvc.linux.process.launch import Launch
 from clussvc.linux.process.run_as import RunAs
-from clussvc.model.resources.program_hooks import IMAGE
+from clussvc.model.user_input.program_hooks import IMAGE
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.sdk.property_bag import PropertyBag
 from clussvc.resources.sdk.provider import ProviderHandle, providers_in

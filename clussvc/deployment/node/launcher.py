@@ -27,7 +27,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceSpec, secret_names_entry
-from clussvc.model.resources.program_hooks import IMAGE, PREPARE_COMMAND, has_command, timeout_of
+from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, has_command, timeout_of
 from clussvc.ports import ClusterAccess
 
 RUNNING_MAX: Final = 32

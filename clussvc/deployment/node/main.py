@@ -22,7 +22,7 @@ from clussvc.deployment.node.supervisor import POLL_S, Supervisor, Unsuccessful
 from clussvc.deployment.values import CommandState
 from clussvc.linux.syscalls import LIBC
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command
+from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command
 from clussvc.resources.types.application.preparation import PreparationRecords
 from clussvc.resources.types.application.program import command_of
 from clussvc.service.priority import reset_priority

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from clussvc.linux.guarded import GuardedPath, trees
-from clussvc.linux.storage import private_mounts
+from clussvc.linux.process import private_mounts
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.application.file_writer import DeclaredFile, declared_files
 from clussvc.resources.types.application.settings import Values

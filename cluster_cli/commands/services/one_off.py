@@ -11,7 +11,7 @@ from typing import Final
 from clussvc import api
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.values import CommandState
-from clussvc.model.resources.program_hooks import HOOKS_LEVEL
+from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
 from clussvc.operations.typed_state import from_json
 from cluster_cli.output.render import Screen
 from cluster_cli.session import FAILURES, Session, UsageError

@@ -14,7 +14,7 @@ from typing import Final
 
 from clussvc.linux.files import read_or_empty, replace_file
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.program_hooks import PREPARATION_KIND, TIMEOUT_S_MAX
+from clussvc.model.user_input.program_hooks import PREPARATION_KIND, TIMEOUT_S_MAX
 from clussvc.resources.types.base import Resource
 
 RELEASES_KEPT: Final = 40

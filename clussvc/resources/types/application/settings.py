@@ -11,7 +11,7 @@ from typing import Any, Final
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources import program_hooks
+from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in, parse_item
 from clussvc.model.user_input.program_values import USER_DIRECTORY
 from clussvc.model.user_input.program_values import account_of as account_of
