@@ -21,6 +21,7 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.checks import ProgramChecks, check_commands, checked_ports
 from clussvc.resources.types.application.file_writer import write_files
+from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
@@ -62,7 +63,7 @@ class GenericApplication(ResourceType):
                 level=3,
             ),
             *settings.SHARED_PROPERTIES,
-            *settings.HOOK_PROPERTIES,
+            *HOOK_PROPERTIES,
         ),
         version=6,
         capabilities=(Capability.QUICK_RELEASE,),

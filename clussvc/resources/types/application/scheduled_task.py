@@ -32,6 +32,7 @@ from clussvc.resources.sdk.cron import CronSchedule
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.generic_application import GenericApplication
+from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations, is_prepared
 from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.needs import missing
@@ -113,7 +114,7 @@ class ScheduledTask(ResourceType):
                 level=TASK_LEVEL,
             ),
             *PROGRAM_PROPERTIES,
-            *settings.HOOK_PROPERTIES,
+            *HOOK_PROPERTIES,
             PropertyInfo(
                 name=RUNS, kind="S", doc="The recent runs. Set automatically.", state="volatile", level=TASK_LEVEL
             ),

@@ -101,38 +101,6 @@ SHARED_PROPERTIES: Final = (
     ),
     PropertyInfo(name=RELOAD_REQUEST, kind="D", doc="Counts the reloads. Set automatically.", state="runtime", level=3),
 )
-HOOK_PROPERTIES: Final = (
-    PropertyInfo(
-        name=program_hooks.PREPARE_COMMAND,
-        kind="S",
-        doc="A command that installs the release on each possible owner, before it runs there.",
-        syntax="command",
-        level=4,
-    ),
-    PropertyInfo(
-        name=program_hooks.RELEASE_COMMAND,
-        kind="S",
-        doc="A command that a deployment runs once before the rollout, such as a migration.",
-        syntax="command",
-        level=4,
-    ),
-    PropertyInfo(
-        name=program_hooks.RELEASE_REPEATABLE,
-        kind="D",
-        maximum=1,
-        doc="1: ReleaseCommand runs again if its node fails.",
-        level=4,
-    ),
-    PropertyInfo(
-        name=program_hooks.HOOK_TIMEOUT,
-        kind="D",
-        minimum=1,
-        maximum=program_hooks.TIMEOUT_S_MAX,
-        doc=f"Seconds that each of these commands may take. If unset: {program_hooks.TIMEOUT_S}.",
-        unit="s",
-        level=4,
-    ),
-)
 
 
 def environment_of(values: Values) -> dict[str, str]:

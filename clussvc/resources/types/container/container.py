@@ -41,6 +41,7 @@ from clussvc.resources.sdk.server import ServerType, Values, check_single_line, 
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks
+from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.base import Finished, Resource, values_of
 from clussvc.resources.types.config_check import Trial
@@ -120,7 +121,7 @@ class Container(ServerType):
                 name="Options", kind="S", default="", doc="Further options of podman create.", syntax="command"
             ),
             *settings.SHARED_PROPERTIES,
-            *settings.HOOK_PROPERTIES,
+            *HOOK_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
         version=5,
