@@ -68,7 +68,8 @@ class Limits:
     def command_prefix(self) -> tuple[str, ...]:
         """Return a command that enters the cgroups and executes its arguments. A later move would miss early forks."""
         files = sorted({str(group / "cgroup.procs") for group in self._groups.values()})
-        return ("/bin/sh", "-c", _JOIN, "clussvc", *files, "--") if files else ()
+        # The shell runs as root with the program's environment. With -p, bash takes no functions or options from it.
+        return ("/bin/sh", "-pc", _JOIN, "clussvc", *files, "--") if files else ()
 
     def memory_kills(self) -> int:
         """Return how many processes the kernel has killed for lack of memory since ``apply``."""

@@ -1,5 +1,7 @@
 """Limits with cgroup v2, on a directory tree that stands in for a delegated unit."""
 
+import subprocess
+
 import pytest
 
 from clussvc.linux.process import limits
@@ -45,3 +47,15 @@ def test_a_limit_that_cannot_be_enforced_is_an_error(unit, name, controllers):
     with pytest.raises(ClusterError, match="memory limit cannot be enforced"):
         app.apply(1 << 20, 0)
     assert not (top / SERVICE_LEAF).exists()
+
+
+@pytest.mark.parametrize("shell", ["/bin/sh", "/bin/bash"])
+def test_the_root_shell_runs_no_function_from_the_environment_of_the_program(unit, shell):
+    """On RHEL and SUSE, /bin/sh is bash."""
+    _, app = unit("clussvc.service")
+    app.apply(1 << 20, 0)
+    argv = [*app.command_prefix(), "/bin/echo", "program"]
+
+    output = subprocess.check_output(argv, executable=shell, env={"BASH_FUNC_echo%%": "() { exit 9; }"})
+
+    assert b"program\n" == output
