@@ -74,7 +74,7 @@ OF_DEPLOY_TOKENS = {
     ("Resource", "logs"),
     ("Operation", "cancel"),
 }
-"""tests/operations/test_deploy_tokens.py shows that each is limited to the token's groups."""
+"""tests/operations/deployment/test_tokens.py shows that each is limited to the token's groups."""
 
 
 def test_a_deploy_token_has_five_requests_more_than_a_read_only_token() -> None:

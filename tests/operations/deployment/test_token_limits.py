@@ -7,8 +7,8 @@ from clussvc.api.support.arguments import assigned
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from tests.operations.deployment.test_prune import group, prune
 from tests.operations.deployment.test_running import store
+from tests.operations.deployment.test_tokens import Pipeline, app, changed, shop
 from tests.operations.scenarios.deployment import FARM
-from tests.operations.test_deploy_tokens import Pipeline, app, changed, shop
 from tests.operations.test_deployment import warn
 
 pytestmark = pytest.mark.suite("exhaustive")

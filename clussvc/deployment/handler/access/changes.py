@@ -11,6 +11,7 @@ from clussvc.deployment.handler.access import allow_list, programs
 from clussvc.global_update.object_values import DEPENDENCIES, PRIVATE, Values, config_objects, values_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.resources.cluster_address import ADDRESS_RESOURCE, NAME_RESOURCE
 from clussvc.nlb.balancers import has_balancer
 
 
@@ -53,7 +54,8 @@ def _of_resource(before: Config, after: Config, resource: Resource, names: list[
 def _of_new(before: Config, after: Config, new: Resource) -> list[str]:
     """Allow a new program that has no more than one of the group's programs already has."""
     namesake = before.group_named(new.name)
-    if new.name.casefold().startswith("cluster ") or (namesake is not None and namesake.id != new.group):
+    is_reserved = new.name.casefold().startswith((ADDRESS_RESOURCE.casefold(), NAME_RESOURCE.casefold()))
+    if is_reserved or (namesake is not None and namesake.id != new.group):
         return [f"create {new.name!r}: that name belongs to the cluster or to another group"]
     values = values_of(after, new)
     blank = Resource(id=ResourceId(""), name=new.name, type=new.type, group=new.group)

@@ -30,6 +30,7 @@ def in_parent_as(path: str, account: tuple[int, int], *, create: bool) -> Iterat
 def _create_directory(parent: int, name: str, account: tuple[int, int]) -> None:
     with contextlib.suppress(FileExistsError):
         os.mkdir(name, _PARENTS_MODE, dir_fd=parent)
+    # unguarded: one name in an open directory, and no link is followed
     descriptor = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
     try:
         # unguarded: an open directory. The user may have swapped it, but could also replace any empty one.

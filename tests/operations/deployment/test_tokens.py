@@ -202,6 +202,27 @@ def test_a_file_that_the_token_added_cannot_leave_the_user_directory(world):
     assert "/etc/passwd" in world.denied(api.deployment.apply(shop(Copy=app(ConfigFiles={"/etc/passwd": "a"}))))
 
 
+def test_the_token_prunes_only_its_programs(world):
+    def without(name):
+        return api.deployment.apply(shop(**{kept: {} for kept in RESOURCES if kept != name}), prune=True)
+
+    assert "delete 'IP'" in world.denied(without("IP"))
+    assert "delete 'Proxy'" in world.denied(without("Proxy"))
+    world.deploy(without("Box"))
+    assert world.access.config().resource_named("Box") is None
+
+
+def test_a_release_may_have_its_own_directory_beside_unchanged_secret_files(world):
+    def release(number):
+        proxy = app(PrivilegedPorts=1, SecretConfigFiles={"/srv/tls.key": "private-key-1"})
+        return api.deployment.apply(web(more={"App": app(CurrentDirectory=f"/srv/{number}"), "Tls": proxy}))
+
+    world.run(release(1))
+
+    assert preview(world, release(2))["details"]["changed"]
+    world.deploy(release(2))
+
+
 def test_other_groups_are_out_of_reach(world):
     world.denied(api.deployment.roll_back("OTHER"))
     world.denied(api.deployment.set_properties("Ledger", [], [assigned("CommandLine", "/v2")]))
