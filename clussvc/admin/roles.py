@@ -19,7 +19,8 @@ from urllib.parse import unquote
 
 from clussvc.api.support.roles import Role as Role
 from clussvc.api.support.roles import find_role as find_role
-from clussvc.model.security.api_tokens import DEPLOY_ROLE, ApiToken, find_token
+from clussvc.model.security.api_tokens import ApiToken, find_token
+from clussvc.model.security.deploy_role import DEPLOY_ROLE
 
 OPERATORS_GROUP = "clussvc"
 LINK_S = 300

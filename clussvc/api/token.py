@@ -13,7 +13,6 @@ if TYPE_CHECKING:
 OBJECT: Final = ApiObject("Token")
 
 DEFAULT_VALID_S: Final = 90 * 86_400
-DEPLOY_TOKEN_LEVEL: Final = 4
 
 
 @OBJECT.query(Role.ADMINISTRATOR)

@@ -18,7 +18,7 @@ from clussvc.global_update.secret_values import texts_to_hide
 from clussvc.model.config import Config, Resource
 from clussvc.model.operations import Operation
 from clussvc.model.reports import Report
-from clussvc.model.security.api_tokens import DEPLOY_ROLE
+from clussvc.model.security.deploy_role import DEPLOY_ROLE
 from clussvc.model.security.redaction import Redactor
 from clussvc.ports import ClusterAccess
 

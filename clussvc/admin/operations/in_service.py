@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.admission import LARGE_WORK
+from clussvc.admin.checks.deploy_tokens import caller_of_steps
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Change, Query, R, StartType, plain
 from clussvc.compat.win32 import Win32
@@ -114,10 +115,7 @@ class ServiceDriver(HandlerConnection):
     def __init__(self, access: ClusterAccess, operation: Operation, handlers: Mapping[str, type[Handler]]) -> None:
         author, role = operation.author, find_role(operation.role)
         caller = Caller(who=author.who, role=role, address=author.place, operation=operation.number)
-        if role is None:  # Imported only here, because a running release 0.4.0 may load this module.
-            from clussvc.admin.checks.deploy_tokens import caller_of_steps
-
-            caller = caller_of_steps(access.config(), caller, operation)
+        caller = caller_of_steps(access.config(), caller, operation)
         super().__init__(cast("ClusterAccess", _FencedAccess(access, self)), caller, handlers, runs_jobs=True)
         self._cluster, self._operation = access, operation
         self._next_progress: Progress | None = None

@@ -10,8 +10,6 @@ from typing import Final
 
 PREFIX: Final = "clt1-"
 """Starts every token, so that secret scanners and redaction can recognise one."""
-DEPLOY_ROLE: Final = "deploy"
-"""The stored role of a deploy token and of its operations. A release that does not know it grants nothing."""
 SECRET_BYTES: Final = 32
 TOKEN_PATTERN: Final = re.compile(rf"{PREFIX}[0-9a-f]{{{2 * SECRET_BYTES}}}")
 

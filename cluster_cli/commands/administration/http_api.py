@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc import api
-from clussvc.api.token import DEFAULT_VALID_S, DEPLOY_TOKEN_LEVEL
-from clussvc.model.security.api_tokens import DEPLOY_ROLE
+from clussvc.api.token import DEFAULT_VALID_S
+from clussvc.model.security.deploy_role import DEPLOY_ROLE, DEPLOY_TOKEN_LEVEL
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import GROUP, TEXT, Amount, Choice

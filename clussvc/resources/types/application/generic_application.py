@@ -24,6 +24,7 @@ from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.application.settings import Values
+from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
 from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
 
 FAILOVER_GRACE_MS: Final = 10_000
@@ -45,7 +46,7 @@ class GenericApplication(ResourceType):
                 syntax="command",
             ),
             PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
-            settings.USER_DIRECTORY_PROPERTY,
+            USER_DIRECTORY_PROPERTY,
             PropertyInfo(
                 name="UseNetworkName",
                 kind="D",

@@ -34,6 +34,7 @@ from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.generic_application import GenericApplication
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations, is_prepared
+from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
 from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.task.runner import STOP_GRACE_MS, Runner
@@ -82,7 +83,7 @@ class ScheduledTask(ResourceType):
             ),
             PropertyInfo(name="User", kind="S", default="", doc="The user that runs the program; empty: root."),
             PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
-            settings.USER_DIRECTORY_PROPERTY,
+            USER_DIRECTORY_PROPERTY,
             PropertyInfo(
                 name="IfMissed",
                 kind="S",

@@ -13,7 +13,6 @@ from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in, parse_item
-from clussvc.model.user_input.program_values import USER_DIRECTORY
 from clussvc.model.user_input.program_values import account_of as account_of
 from clussvc.model.user_input.program_values import in_directory as in_directory
 from clussvc.model.user_input.program_values import text_of as text_of
@@ -51,9 +50,6 @@ def _number(name: str, minimum: int, maximum: int, doc: str, **traits: Any) -> P
     return PropertyInfo(name=name, kind="D", minimum=minimum, maximum=maximum, doc=doc, level=3, **traits)
 
 
-USER_DIRECTORY_PROPERTY: Final = PropertyInfo(
-    name=USER_DIRECTORY, kind="S", doc="Configuration files below it are written only where User could.", level=4
-)
 SHARED_PROPERTIES: Final = (
     _text("User", "The user that runs the program, by name or number. If unset: root, or the image's user."),
     _text("Group", "Its primary group, by name or number. If unset: that of the user."),

@@ -9,7 +9,12 @@ from pathlib import PurePath
 from typing import Final
 
 from clussvc.linux.guarded.walk import walking
+from clussvc.model.user_input.program_values import USER_DIRECTORY
+from clussvc.resources.type_info import PropertyInfo
 
+USER_DIRECTORY_PROPERTY: Final = PropertyInfo(
+    name=USER_DIRECTORY, kind="S", doc="Configuration files below it are written only where User could.", level=4
+)
 _PARENTS_MODE: Final = 0o755
 
 
