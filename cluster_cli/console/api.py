@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Mapping
 from typing import Any, Final
@@ -12,7 +13,7 @@ from cluster_cli.commands.diagnosis import validate
 from cluster_cli.console import commands, details, fields, log_search, nlb_control
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.output import drawings
-from cluster_cli.session import Session
+from cluster_cli.session import Session, UsageError
 
 GROUPS_SHOWN: Final = 100
 """How many groups a page lists. The others are found by searching."""
@@ -43,6 +44,8 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return nlb_control.run(session, command, farm, host, request)
             case {"commands": list()}:
                 return commands.run(session, request)
+            case {"run": [str(resource), str(line), str(command_id), str(node)]}:
+                return session.call(api.deployment.start_command(resource, _words(line), command_id, node or None))
             case {"fields": [str(kind), *name]}:
                 return fields.describe(session, kind, *name)
             case {"details": [str(kind), str(name), list(types)]}:
@@ -57,6 +60,13 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
         raise unknown_request()
     finally:
         session.close()
+
+
+def _words(line: str) -> list[str]:
+    try:
+        return shlex.split(line)
+    except ValueError:
+        raise UsageError("The command has an open quotation, or ends with a backslash.") from None
 
 
 def _watch(session: Session, index: int, holds_quorum: bool, matching: str) -> dict[str, Any]:

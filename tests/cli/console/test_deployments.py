@@ -60,3 +60,45 @@ def test_a_file_is_uploaded_corrected_and_deployed(console, page):
 
     expect_text(page, "Deploy: done", "#toasts")
     assert console.query("Group", "health", "SHOP")["observed"] == "Online"
+
+
+def review(page, text, release, *, prune=False):
+    press(page, "Deploy")
+    page.get_by_label("YAML").fill(text)
+    page.get_by_label("Variables").fill(f"RELEASE={release}\n")
+    page.get_by_label("Prune").set_checked(prune)
+    press(page, "Review")
+
+
+def test_releases_show_their_values_their_instances_and_the_step_that_failed(console, page):
+    browser.open_page(page, "Groups")
+    review(page, SHOP + WORKER, "1.0")
+    confirm(page, "Deploy")
+    press(page, "SHOP", "link")
+    revisions = page.locator("[data-label=Revision]")
+    expect(revisions).to_have_text(["1"] * 3)
+
+    review(page, SHOP, "1.1", prune=True)
+    expect(page.locator(".impact", has=page.get_by_role("heading", name="Deletes"))).to_contain_text("worker")
+    expect_text(page, "--var RELEASE=1.1 --prune", "dialog")
+    browser.check_accessibility(page)
+    confirm(page, "Deploy")
+    expect(revisions).to_have_text(["2"] * 3)
+    assert console.access.config().resource_named("worker") is None
+    browser.check_accessibility(page)
+
+    console.access.failing.update(f"worker@NODE{number}" for number in (1, 2, 3))
+    review(page, SHOP + WORKER, "1.2")
+    confirm(page, "Deploy")
+    press(page, "Deployments", "tab")
+    newest = page.get_by_role("row").filter(has_text="Rolled back")
+    expect(newest).to_contain_text("/opt/shop/1.1/serve → /opt/shop/1.2/serve")
+    expect(newest).to_contain_text("+ VERSION=1.2")
+    expect(newest).not_to_contain_text("LANG")
+    expect(page.locator("main")).not_to_contain_text("hunter")
+    browser.check_accessibility(page)
+
+    press(page, "operation 3", "link")
+    expect(page.locator("ol .badge")).to_have_text(["Failed"])
+    expect_text(page, "(not run)", "ol li")
+    browser.check_accessibility(page)

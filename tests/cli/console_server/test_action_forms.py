@@ -19,7 +19,7 @@ def test_every_command_for_an_existing_object_has_an_action(monkeypatch):
     named = offered_commands()
     monkeypatch.setattr(action_forms, "DECLARED", {})
 
-    assert offered_commands() - named == {"postgresql follow", "mirror wait"}
+    assert offered_commands() - named == {"postgresql follow", "mirror wait", "task show"}
 
 
 @pytest.mark.parametrize("word", ["postgresql", "mariadb"])

@@ -13,6 +13,7 @@ from clussvc.model.user_input import units
 from clussvc.model.user_input.time_zones import find_zone
 from clussvc.resources.types.task import requests
 from cluster_cli.commands import common
+from cluster_cli.commands.actions import Action, console_actions
 from cluster_cli.commands.declaration import argument, change, query
 from cluster_cli.commands.kinds import RESOURCE
 from cluster_cli.output.render import Screen
@@ -21,6 +22,8 @@ from cluster_cli.output.terminal import table
 from cluster_cli.session import Session, WaitState
 
 Row = Mapping[str, Any]
+
+console_actions("Task", Action("Run now", "task run"))
 
 
 @query("task list")

@@ -9,6 +9,7 @@ import { joined, propertyName } from "./text.js";
 
 const ITEMS_MAX = 12;
 const NAME_PROPERTIES = ["Name", "NodeName"];
+const REQUESTS = ["PersistentState", "Parameters/State.RunRequest"]; // They stand for an action, not a setting.
 const RELATIONS = { PossibleOwners: "Possible owners", PreferredOwners: "Preferred owners" };
 
 const name = (text) => h("strong", h("bdi", text));
@@ -53,7 +54,7 @@ export function sortValues(values) {
   const created = names.filter((each) => each.old === null);
   const removed = names.filter((each) => each.new === null);
   const skipped = new Set([...created, ...removed].map(key));
-  const settings = values.filter((each) => !skipped.has(key(each)) && each.name !== "PersistentState");
+  const settings = values.filter((each) => !skipped.has(key(each)) && !REQUESTS.includes(each.name));
   return { created, removed, settings };
 }
 

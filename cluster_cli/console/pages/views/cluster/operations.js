@@ -69,9 +69,16 @@ export function runningCard({ operations }, groups = null) {
   return h("div", shown.length > 0 && cardWith({ title: "Running operations", flush: true }, operationTable(shown)));
 }
 
+function stepState({ status, steps_done: done, failed_step: failed, ended }, at) {
+  if (at === failed) return badge("Failed");
+  if (at < done) return h("span.muted", "(done)");
+  if (at === done && status === "running") return badge("Running", "info");
+  return ended && at > done && h("span.muted", "(not run)");
+}
+
 function details(operation) {
-  const { number, lines, steps, steps_done: done, error, left_behind: leftBehind } = operation;
-  const step = (name, at) => h("li", capitalized(name.replaceAll("_", " ")), at < done && h("span.muted", " (done)"));
+  const { number, lines, steps, error, left_behind: leftBehind } = operation;
+  const step = (name, at) => h("li", capitalized(name.replaceAll("_", " ")), " ", stepState(operation, at));
   return [
     pageHeader(`Operation ${number}`, {
       parent: ["Operations", "#operations"],

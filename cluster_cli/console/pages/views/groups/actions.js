@@ -6,6 +6,7 @@ import { editDependencies, editPossibleOwners, editPreferredOwners } from "../..
 import { button, choice, confirm, field, h, hrefOf, menu, pageHash } from "../../widgets/index.js";
 import { deleteGroup } from "./deletion.js";
 import { deploySettings } from "./deploy.js";
+import { runCommand, runsCommands } from "./one-off.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
 const DISABLED = "The resource and its dependents stop, and are skipped when the group starts.";
@@ -116,6 +117,7 @@ export function resourceActions(resource, group) {
     ...lifecycle("resource", resource),
     { label: "Edit", icon: "edit", run: () => editResourceSettings(name, type) },
     { label: "Deploy settings", icon: "upload", run: () => deploySettings(name, type) },
+    runsCommands(type) && { label: "Run a command", icon: "play", run: () => runCommand(name) },
     { label: "Dependencies", icon: "network", run: () => editDependencies(name, group) },
     { label: "Possible owners", icon: "node", run: () => editPossibleOwners(name) },
     { label: "Policies", icon: "edit", run: () => editProperties("resource", name) },

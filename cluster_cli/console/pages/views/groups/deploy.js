@@ -6,7 +6,7 @@ import { Control, arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
 import { loadPrivate } from "../../forms/properties.js";
 import { assignment } from "../../forms/values.js";
-import { alarm, button, field, fill, h } from "../../widgets/index.js";
+import { alarm, button, checkbox, field, fill, h } from "../../widgets/index.js";
 
 const FILE_BYTES_MAX = 730 << 10; // The console accepts requests of up to 1 MiB.
 const PASTED_NAME = "deployment.yaml";
@@ -29,6 +29,8 @@ async function textOf(file) {
 function deployForm() {
   const chooser = h("input", { type: "file" });
   const text = h("textarea.mono", { required: true, rows: 10, spellcheck: "false", wrap: "off" });
+  const variables = h("textarea.mono", { rows: 2, spellcheck: "false", placeholder: "RELEASE=1.2" });
+  const prune = h("input");
   const minHealthy = h("input", { placeholder: "The group's MinHealthyTime" });
   const readyTimeout = h("input", { placeholder: "5min" });
   const problem = h("div");
@@ -44,6 +46,8 @@ function deployForm() {
   };
   const values = () => ({
     file: { name: chooser.files[0]?.name ?? PASTED_NAME, text: text.value },
+    var: variables.value.split("\n").map((line) => line.trim()).filter(Boolean),
+    prune: prune.checked,
     "min-healthy": minHealthy.value.trim() || null,
     "ready-timeout": readyTimeout.value.trim() || null,
   });
@@ -51,6 +55,8 @@ function deployForm() {
     field("File", chooser),
     problem,
     field("YAML", text, "Choose a file or paste it. Every group in it is deployed. It cannot refer to local files."),
+    field("Variables", variables, "One NAME=VALUE on each line, which replaces ${NAME} in the file."),
+    checkbox("Prune", prune, "Delete the resources that the file's groups no longer have."),
     h(
       "details",
       h("summary", "Timing"),

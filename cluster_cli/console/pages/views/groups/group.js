@@ -6,7 +6,7 @@ import { addResource } from "../../forms/new-resource.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
 import { editPreferredOwners } from "../../forms/relations.js";
 import {
-  Tabs, action, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment, nodeLink, notice,
+  Tabs, action, alarm, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment, nodeLink, notice,
   pageHeader, patch, resourceLink, sentences, show, stat, table, toneOf,
 } from "../../widgets/index.js";
 import { runningCard } from "../cluster/operations.js";
@@ -17,14 +17,16 @@ import { editableCard, inBackground, propertyFacts, showMissing } from "./detail
 import { outageCard } from "./outage.js";
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
-import { revisionsCard } from "./revisions.js";
+import { loadRevisions, revisionOn, revisionsCard } from "./revisions.js";
 import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
+import { tasksAmong, tasksCard } from "./tasks.js";
 
 const MAIN_POLICIES = ["Priority", "AutoFailbackType", "FailoverThreshold", "FailoverPeriod"];
 const EXPLANATION_GAP_MS = 1_000;
 const VALIDATION_GAP_MS = 3_000;
 
-function figures(group, nowMs) {
+function figures(group, revisions, nowMs) {
+  const current = revisions.find((revision) => revision.current);
   const since = group.since_ms > 0 && `Changed ${ago(group.since_ms, nowMs)}`;
   const tone = ["failed", "degraded"].includes(group.health) ? toneOf(group.health) : "";
   const placement = group.observed === "Unknown" ? "Last known" : group.parallel && "Parallel group";
@@ -34,6 +36,7 @@ function figures(group, nowMs) {
     stat("Desired state", group.desired),
     stat(group.parallel ? "Nodes" : "Node", nodesOf(group), { detail: placement }),
     stat("Address", group.addresses.length || group.pending_addresses?.length ? addressesOf(group) : "None"),
+    current && stat("Revision", current.revision, { detail: current.operation > 0 && ago(current.at_ms, nowMs) }),
   );
 }
 
@@ -59,15 +62,16 @@ function resourcesCard(group) {
   );
 }
 
-function instancesCard({ name, instances }, title) {
+function instancesCard({ name, instances }, title, revisions = []) {
   const replicated = instances.some((each) => each.role);
   const line = (each) => [
     each.node ? nodeLink(each.node) : none("No node"),
     stateBadge(each.observed, each.health),
+    ...(revisions.length ? [revisionOn(each.node, revisions)] : []),
     ...(replicated ? [replicationOf(each)] : []),
     actionBar(`${name} on ${each.node}`, instanceActions(name, each), []),
   ];
-  const heads = ["Node", "State", ...(replicated ? ["Replication"] : []), ""];
+  const heads = ["Node", "State", ...(revisions.length ? ["Revision"] : []), ...(replicated ? ["Replication"] : []), ""];
   return instances.length > 0 && cardWith({ title, flush: true }, table(heads, byNode(instances).map(line)));
 }
 
@@ -82,10 +86,10 @@ function header(group, health) {
   return pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions });
 }
 
-function members(group, replicas) {
+function members(group, replicas, revisions) {
   return [
     resourcesCard(group),
-    instancesCard(group, "Instances"),
+    instancesCard(group, "Instances", revisions),
     replicas && instancesCard(replicas, ["Replicas (", groupLink(replicas.name), ")"]),
   ];
 }
@@ -160,12 +164,29 @@ function overviewTab(name, state, latest) {
   const [summary, parts] = [h("div"), h("div")];
   const added = packageParts("group", name);
   const validation = validationCard(name, state);
-  function refresh() {
+  let revisions = [];
+  let tasks = [];
+  let problem = "";
+  function draw() {
     const { group, replicas } = latest;
     const nowMs = state.health.at_ms;
+    patch(summary, figures(group, revisions, nowMs), problemsCard(group.problems, group.problems.length, nowMs));
+    patch(parts, h("div", problem && alarm(problem), tasksCard(tasks, nowMs)), members(group, replicas, revisions));
+  }
+  const loadDetails = inBackground(async () => {
+    try {
+      [revisions, tasks] = await Promise.all([loadRevisions(name), tasksAmong(latest.group.resources)]);
+      problem = "";
+    } catch (error) {
+      problem = error.message;
+    }
+    draw();
+  }, EXPLANATION_GAP_MS);
+  function refresh() {
+    const { group } = latest;
     const isFirst = !summary.firstChild;
-    patch(summary, figures(group, nowMs), problemsCard(group.problems, group.problems.length, nowMs));
-    patch(parts, members(group, replicas));
+    draw();
+    loadDetails();
     added.refresh(group.resources.map((resource) => resource.type));
     if (isFirst && group.desired === "Offline" && group.resources.length) validation.validate();
     validation.refresh();

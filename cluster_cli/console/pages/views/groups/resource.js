@@ -11,7 +11,9 @@ import { editableCard, inBackground, propertyFacts, showMissing } from "./detail
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
 import { nodesOf, none, problemsCard, stateBadges } from "./status.js";
+import { taskDetails, tasksAmong } from "./tasks.js";
 
+const MAIN_ACTIONS = ["Start", "Stop", "Restart", "Run a command"];
 const MAIN_POLICIES = ["RestartAction", "RestartThreshold", "RestartPeriod", "PendingTimeout"];
 
 const links = (names, linkTo) => (names.length ? joined(names.map(linkTo)) : none());
@@ -23,7 +25,7 @@ function header(resource, group, nowMs) {
       parent: [group.name, hrefOf("group", group.name)],
       subtitle: [`${resource.type_name}. Desired state: ${resource.desired}. Node: `, nodesOf(group)],
       badges: stateBadges(resource),
-      actions: actionBar(resource.name, resourceActions(resource, group.name), ["Start", "Stop", "Restart"]),
+      actions: actionBar(resource.name, resourceActions(resource, group.name), MAIN_ACTIONS),
     }),
     problemsCard(problems, problems.length, nowMs),
   ];
@@ -67,7 +69,8 @@ export function resource(state, name) {
       const [status] = await query("Resource", "status", name);
       const group = await query("Group", "health", status.group);
       latest = [{ ...status, ...group.resources.find((each) => each.name === status.name) }, group];
-      patch(live, header(...latest, state.health.at_ms));
+      const [task] = await tasksAmong([latest[0]]);
+      patch(live, header(...latest, state.health.at_ms), task && taskDetails(task, state.health.at_ms));
       settings.hidden = added.element.hidden = false;
       added.refresh([latest[0].type]);
       output.open();

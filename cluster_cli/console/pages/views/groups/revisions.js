@@ -4,6 +4,7 @@ import { command, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { setting, sortValues } from "../../widgets/impact.js";
 import { action, badge, card, cardWith, empty, h, link, moment, table } from "../../widgets/index.js";
+import { nodesOf } from "./status.js";
 
 const TONES = { running: "info", succeeded: "good", applied: "idle", cancelled: "idle", failed: "bad" };
 const CHANGES_SHOWN = 4;
@@ -25,6 +26,10 @@ function changesOf({ changes, restores, error }) {
   );
 }
 
+function placesOf({ instances }) {
+  return instances.length > 0 && h("div.muted", "Runs on ", nodesOf({ instances }));
+}
+
 function originOf({ operation, at_ms: atMs, author, reason }) {
   if (!operation) return h("span.muted", "Changed without a deployment");
   return [
@@ -44,14 +49,28 @@ function rollbackButton(group, { revision, current, outcome }) {
   });
 }
 
-export async function revisionsCard(group) {
+// A group that was never deployed has none.
+export async function loadRevisions(group) {
   const revisions = await query("Deployment", "history", group).catch((error) => {
     if (error.code === "level-too-low") return [];
     throw error;
   });
-  if (!revisions.some((revision) => revision.operation)) return card("", empty("This group has never been deployed."));
+  return revisions.some((revision) => revision.operation) ? revisions : [];
+}
+
+// The revision with which the instance on a node runs.
+export function revisionOn(node, revisions) {
+  const running = revisions.findLast(({ instances }) => instances.some((instance) => instance.node === node));
+  if (!running) return null;
+  if (running.outcome === "running") return [`${running.revision} `, badge("New", "info")];
+  return [`${running.revision} `, !running.current && badge("Not current", "warn")];
+}
+
+export async function revisionsCard(group) {
+  const revisions = await loadRevisions(group);
+  if (!revisions.length) return card("", empty("This group has never been deployed."));
   const line = (revision) => [
-    [`${revision.revision} `, revision.current && badge("Current", "info")],
+    [`${revision.revision} `, revision.current && badge("Current", "info"), placesOf(revision)],
     badge(capitalized(revision.outcome.replace("-", " ")), TONES[revision.outcome] ?? "warn"),
     originOf(revision),
     changesOf(revision),
