@@ -10,8 +10,8 @@ console_actions(
     Action(
         "Restore into a new group",
         "mariadb restore",
-        ["time", "latest", "address"],
-        required=["into"],
+        ["time", "latest"],
+        required=["into", "address", "port"],
         without=["undo", "label"],
         help="Restore a backup into a new group, and recover it to a point in time. This database is not changed.",
         rare=True,

@@ -47,7 +47,7 @@ function deployForm() {
   const values = () => ({
     file: { name: chooser.files[0]?.name ?? PASTED_NAME, text: text.value },
     var: variables.value.split("\n").map((line) => line.trim()).filter(Boolean),
-    prune: prune.checked,
+    prune: prune.checked || null,
     "min-healthy": minHealthy.value.trim() || null,
     "ready-timeout": readyTimeout.value.trim() || null,
   });
