@@ -78,6 +78,7 @@ def test_releases_show_their_values_their_instances_and_the_step_that_failed(con
     revisions = page.locator("[data-label=Revision]")
     expect(revisions).to_have_text(["1"] * 3)
 
+    workers = [resource.name for resource in console.access.config().resources.values() if "worker" in resource.name]
     review(page, SHOP, "1.1", prune=True)
     expect(page.locator(".impact", has=page.get_by_role("heading", name="Deletes"))).to_contain_text("worker")
     expect_text(page, "--var RELEASE=1.1 --prune", "dialog")
@@ -87,7 +88,7 @@ def test_releases_show_their_values_their_instances_and_the_step_that_failed(con
     assert console.access.config().resource_named("worker") is None
     browser.check_accessibility(page)
 
-    console.access.failing.update(f"worker@NODE{number}" for number in (1, 2, 3))
+    console.access.failing.update(workers)
     review(page, SHOP + WORKER, "1.2")
     confirm(page, "Deploy")
     press(page, "Deployments", "tab")

@@ -138,7 +138,6 @@ def test_owners_and_policies_of_a_group(console, page):
 def test_durations_and_sizes_have_units(console, page):
     console.command("group", "SQL", "/create", "/template:postgresql-ha", "address=10.0.0.61/24")
     page.evaluate("location.hash = 'resource=SQL Replica'")
-    press(page, "Settings", "tab")
     press(page, "Edit policies")
     expect(page.get_by_label("RestartPeriod")).to_have_value("15 min")
     for text, problem in (("60", "60 needs a unit"), ("soon", "PendingTimeout: 'soon' is not a duration")):

@@ -115,7 +115,7 @@ def run_commands(lab, page):
 
 @needs(pgbackrest="pgbackrest")
 @pytest.mark.skipif(not (PROGRAMS / "postgres").exists(), reason="needs the package postgresql")
-def test_a_database_is_backed_up_and_a_replica_rebuilt(database, page):
+def test_a_database_is_backed_up_rebuilt_and_restored(database, page):
     repository = database.lab.directory / "repository"
     repository.mkdir()
     shutil.chown(repository, "postgres")
@@ -144,3 +144,12 @@ def test_a_database_is_backed_up_and_a_replica_rebuilt(database, page):
     page.get_by_label("Type SQL to confirm").fill("SQL")
     confirm(page, "Rebuild a replica")
     expect_text(page, "Rebuild a replica: done", "#toasts")
+
+    press(page, "Restore in place")
+    page.get_by_label("Latest").check()
+    press(page, "Review")
+    page.get_by_label("Type SQL to confirm").fill("SQL")
+    expect_text(page, "cluster postgresql restore SQL --latest", "dialog")
+    browser.check_accessibility(page)
+    confirm(page, "Restore in place")
+    expect_text(page, "Restore in place: done", "#toasts")

@@ -15,7 +15,8 @@ export function editableCard(title, edit, ...parts) {
 export function propertyFacts({ specs, lines }, always = []) {
   const valueOf = (spec) => lines.find((each) => each.name === spec.name)?.value ?? spec.default;
   const differs = (spec) => textOf(valueOf(spec)) !== textOf(spec.default);
-  const shown = specs.filter((spec) => spec.required || always.includes(spec.name) || differs(spec));
+  const settings = specs.filter((spec) => !spec.name.startsWith("State.")); // Those are records that a type keeps.
+  const shown = settings.filter((spec) => spec.required || always.includes(spec.name) || differs(spec));
   const pair = (spec) => [
     h("span", { title: spec.help }, propertyName(spec)),
     h("span.lines", displayed(spec, valueOf(spec))),
