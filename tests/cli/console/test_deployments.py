@@ -67,6 +67,8 @@ def review(page, text, release, *, prune=False):
     page.get_by_label("YAML").fill(text)
     page.get_by_label("Variables").fill(f"RELEASE={release}\n")
     page.get_by_label("Prune").set_checked(prune)
+    page.get_by_text("Timing").click()
+    page.get_by_label("Readiness timeout").fill("2s")
     press(page, "Review")
 
 
@@ -81,7 +83,7 @@ def test_releases_show_their_values_their_instances_and_the_step_that_failed(con
     workers = [resource.name for resource in console.access.config().resources.values() if "worker" in resource.name]
     review(page, SHOP, "1.1", prune=True)
     expect(page.locator(".impact", has=page.get_by_role("heading", name="Deletes"))).to_contain_text("worker")
-    expect_text(page, "--var RELEASE=1.1 --prune", "dialog")
+    expect_text(page, "--var RELEASE=1.1 --ready-timeout 2s --prune", "dialog")
     browser.check_accessibility(page)
     confirm(page, "Deploy")
     expect(revisions).to_have_text(["2"] * 3)
@@ -89,8 +91,10 @@ def test_releases_show_their_values_their_instances_and_the_step_that_failed(con
     browser.check_accessibility(page)
 
     console.access.failing.update(workers)
+    console.access.runs_operations = False
     review(page, SHOP + WORKER, "1.2")
     confirm(page, "Deploy")
+    console.access.run_operations()
     press(page, "Deployments", "tab")
     newest = page.get_by_role("row").filter(has_text="Rolled back")
     expect(newest).to_contain_text("/opt/shop/1.1/serve → /opt/shop/1.2/serve")
