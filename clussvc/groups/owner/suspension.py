@@ -179,7 +179,9 @@ def _change(config: Config, before: Resource) -> str:
         return f"an administrator took resource {now.name} offline"
     if now.online_ticket != before.online_ticket:
         return f"an administrator asked for resource {now.name} to be brought online"
-    return f"the properties of resource {now.name} were changed" if now.private != before.private else ""
+    if now.private != before.private or now.effective_private != before.effective_private:
+        return f"the properties of resource {now.name} were changed"
+    return ""
 
 
 def is_assigned_back(config: Config, suspension: Suspension, node: NodeId) -> bool:

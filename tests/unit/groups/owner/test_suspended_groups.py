@@ -124,3 +124,13 @@ def test_status_shows_suspended_instead_of_the_last_reported_state():
         ("Suspended", ["Suspended", "-"], True)
     ] * 2
     assert page["sentence"] == "N1 has no quorum and runs no groups."
+
+
+def test_a_resource_whose_turn_in_a_deployment_has_passed_does_not_resume_with_the_old_values():
+    deployed = replace(CONFIG.resources["address"], private={"CommandLine": "new"})
+    waiting = replace(deployed, pinned={"CommandLine": "old"})
+    table = suspended_table(replace(CONFIG, resources=CONFIG.resources | {"address": waiting}))
+
+    sent = commands_until_idle(table, replace(with_sql(), resources=CONFIG.resources | {"address": deployed}))
+
+    assert "Terminate address" in sent
