@@ -65,6 +65,7 @@ nav:
       - Applications:
           - how-to/applications.md
           - how-to/scheduled-tasks.md
+          - how-to/django.md
           - how-to/existing-services.md
           - how-to/health-checks.md
           - how-to/checkpoints.md

@@ -109,6 +109,9 @@ missing_for_all_tests() {
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
     command -v bc >/dev/null || printf '%s\n' bc
+    for each in django gunicorn psycopg2; do
+        [[ -d /usr/lib/python3/dist-packages/$each ]] || printf '%s\n' "python3-$each"
+    done
     command -v upsd >/dev/null || printf '%s\n' nut-server
     if [[ ! -r $axe_core ]]; then
         command -v npm >/dev/null || printf '%s\n' npm

@@ -150,6 +150,41 @@ SHARED_DISK_DATABASE = Guide(
 )
 MARIADB_BACKUPS = Guide(page="how-to/mariadb-backups.md", needs=MARIADB_STEPS.needs, after=MARIADB_STEPS)
 
+
+def django_release(number: int, *, sql: str = "", checks: str = "") -> str:
+    """Return the markup that packs and deploys a release with a migration."""
+    pack = f"sh $FILES/next-release {number} '{sql}' && tar -czf releases/{number}.tar.gz -C project ."
+    deploy = f"cluster deploy shop.yaml --var RELEASE={number} --min-healthy 1s"
+    return run("NODE1", pack) + run(f"NODE1 {checks}", deploy)
+
+
+SHOP_STATE = "{ cluster config export; pgrep -u shop; }"
+SHOP_QUERY = "psql -h /var/lib/postgresql/SHOPDB -U postgres shop -Atc"
+DJANGO = on_quickstart(
+    "how-to/django.md",
+    needs=(
+        "nginx",
+        "openssl",
+        "/usr/lib/postgresql",
+        *(f"/usr/lib/python3/dist-packages/{name}" for name in ("django", "gunicorn", "psycopg2")),
+    ),
+    setup=run(
+        "NODE1",
+        "cp -r $FILES/django project && sh $FILES/next-release 1 && sh $FILES/shop-certificate 1",
+        "mkdir releases; /usr/bin/python3 -m http.server 8099 --directory releases & RELEASE_SERVER=$!",
+    ),
+    # The page has started the load, and has shipped the first of ten releases.
+    cleanup="".join(django_release(number) for number in range(3, 12))
+    + run(NODES, f"{SHOP_STATE} >/run/before")
+    + django_release(12, sql="select 1 / 0", checks="exit=1 expect='division by zero'")
+    + run(NODES, f"{SHOP_STATE} >/run/after", "diff /run/before /run/after")
+    + run("NODE1 expect=column_11 reject=column_12", f"{SHOP_QUERY} '\\d orders'")
+    + run("NODE1", "cluster status SHOP --check", "cluster status JOBS --check")
+    + run("client expect='from 11 releases on 3 nodes, 0 failures'", "touch stop; wait $!; cat load")
+    + run("NODE1 wait expect=^t$", f"{SHOP_QUERY} 'select bool_and(shipped) from orders'")
+    + run("NODE1", "kill $RELEASE_SERVER"),
+)
+
 GUIDES = (
     LAB,
     QUICKSTART,
@@ -262,6 +297,7 @@ GUIDES = (
         | {"memory=4096": "memory=16", " Options=": " Accelerator=tcg ShutdownTimeout=1 Options="},
     ),
     on_quickstart("how-to/load-balancing.md", needs=("nginx",)),
+    DJANGO,
     REPLICATION,
     Guide(
         page="operations/postgresql-restore.md",

@@ -98,6 +98,7 @@ def run_release(run: Run, planned: Plain) -> None:
         if state.phase == "succeeded":
             released = (*saved.released, hook.resource)
             HOOKS.save(run, replace(saved, release_node="", release_attempt=0, released=released))
+            run.progress(f"The release step of '{hook.resource}' has succeeded on {node}.")
         elif state.phase != "lost":
             raise _failure(hook, state)
         elif hook.repeatable and saved.release_attempt + 1 < ATTEMPTS_MAX:

@@ -1,0 +1,8 @@
+"""Entry point of the Django project that stands in for the reader's own."""
+
+import os
+
+from django.core.management import execute_from_command_line
+
+os.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")
+execute_from_command_line()

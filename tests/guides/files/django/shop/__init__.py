@@ -1,0 +1,1 @@
+"""A shop that stores one order for each request."""

@@ -1,0 +1,1 @@
+"""Migrations. The script next-release adds one for each release."""
