@@ -37,6 +37,10 @@ MAY_NAME_TYPES = (
     "clussvc.admin.handlers.nlb",
     "clussvc.global_update.apply.farm_events",
     "cluster_cli.nlb",
+    # The rest of Scheduled Task, and its record of runs, which planned stops read.
+    f"{TYPES}.task",
+    "clussvc.model.programs.task_runs",
+    "clussvc.groups.impact.task_runs",
     # The cluster's own address and name are resources of fixed types, as in MSCS.
     "clussvc.model.resources.cluster_address",
     # What a deploy token may change is decided in one place, so that no type can grant itself more.

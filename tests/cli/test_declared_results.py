@@ -24,6 +24,7 @@ from tests.cli.test_screens import play
 
 QUERIES = [declaration for declaration in api.declarations() if isinstance(declaration, QueryType)]
 QUERIES = [query for query in QUERIES if query not in (api.patch.job, api.patch.report)]  # They need a patch run.
+QUERIES.remove(api.deployment.start_hook)  # Only an operation may call it.
 
 OPEN_RESULTS = {
     "Configuration.export": "a configuration document",
@@ -103,6 +104,8 @@ ARGUMENTS = {
     "FileServer.start_job": ("Samba", "NODE1", "0" * 8, "check", "{}"),
     "FileServer.hold_password": ("NODE1", "0" * 8, ""),
     "Deployment.check": (["WEB"], "ticket"),
+    "Deployment.start_command": ("App", ["true"], "0" * 8),
+    "Deployment.command_state": ("NODE1", "0" * 8),
     "Deployment.history": ("WEB",),
     "Deployment.compare": ({"resource": "App", "common": [{"name": "Description", "text": "new"}]},),
     "Deployment.server_restarts": ("WEB",),
@@ -131,6 +134,7 @@ class Cluster(FakeAccess):
         exact = {
             "samples": sampler.answer(question),
             "log": {"lines": ["text"], "more": False, "redacted": True},
+            "command": {"phase": "running"},
             "restart": {"process": "1", "never": "", "waits": "", "incarnation": 1, "certain": True},
             "mirror": {"problems": [], "size_bytes": 1 << 30, "address": "10.0.1.1", "has_data": False},
         }

@@ -56,6 +56,7 @@ from clussvc.model.monitor_messages import (
     mount_entries,
     secret_names_entry,
 )
+from clussvc.model.programs.task_runs import is_task
 from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
@@ -365,6 +366,8 @@ class OwnedGroups:
             is_same = is_same and old.required_mounts == resource.required_mounts
             if is_same and old.effective_private == resource.effective_private:
                 continue
+            if local.state is ResourceState.OFFLINE_PENDING and is_task(resource):
+                self._respecified.append(resource.id)  # Its stop waits until the record of its run is stored.
             if old.pinned and resource.restarting:
                 continue  # It would report that it needs the restart that it is about to get.
             if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):

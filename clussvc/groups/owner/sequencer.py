@@ -27,7 +27,7 @@ from clussvc.groups.owner.unproven import Capabilities
 from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
-from clussvc.model.programs.task_runs import TASK_TYPE, TaskRecord
+from clussvc.model.programs.task_runs import TaskRecord, is_task
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
@@ -419,7 +419,7 @@ class Sequencer:
         self, resources: Sequence[Resource], dependents: dict[ResourceId, list[ResourceId]]
     ) -> dict[ResourceId, list[ResourceId]]:
         """Return the stop order of a whole group, whose other resources serve while its tasks finish their runs."""
-        tasks = [resource for resource in resources if resource.type == TASK_TYPE]
+        tasks = [resource for resource in resources if is_task(resource)]
         running = [task.id for task in tasks if TaskRecord.of(task.private).unfinished]
         if not running:
             return dependents

@@ -10,9 +10,12 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.model.monitor_messages import PropertyValue
+
+if TYPE_CHECKING:
+    from clussvc.model.config import Resource
 
 TASK_TYPE: Final = "Scheduled Task"
 TASK_LEVEL: Final = 4
@@ -25,6 +28,11 @@ BEGUN: Final = "begun"
 TASK_RUNNING: Final = "task-running"
 """The code of warnings and refusals that are due to a run in progress."""
 NOT_PARALLEL: Final = "A Scheduled Task runs on one node, so it cannot be in a parallel group. Give it its own group."
+
+
+def is_task(resource: Resource) -> bool:
+    """Return whether the resource has runs, which a planned stop waits for."""
+    return resource.type == TASK_TYPE
 
 
 class Outcome(StrEnum):

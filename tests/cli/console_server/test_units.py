@@ -11,7 +11,7 @@ ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
 
 
 def test_the_pages_are_small():
-    assert sum(each.stat().st_size for each in PAGES.rglob("*.*")) < 330_000
+    assert sum(each.stat().st_size for each in PAGES.rglob("*.*")) < 360_000
 
 
 @pytest.mark.parametrize("valid_s", [LINK_S, SESSION_S])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
+from clussvc.resources.types.task.runner import STORE_TIMEOUT_MS
 from tests.waiting import wait_until
 
 
@@ -51,7 +52,7 @@ def test_a_run_outlasts_a_deployment_and_a_move(cluster):
     run("group", "move", "JOBS", second.name, "--no-wait")
     wait_until(lambda: task()["state"] == "Offline Pending", "the stop waits")
     gate.touch()
-    wait_until(lambda: task()["state"] == "Online", "the task has moved")
+    wait_until(lambda: task()["state"] == "Online", "the task has moved", limit_s=STORE_TIMEOUT_MS / 1_000 - 1)
     assert "exit status 3" in run("status", "JOBS", "--check", exits=3)
     assert "succeeded" in run("task", "run", "Job", "--wait")
     run("status", "JOBS", "--check")
