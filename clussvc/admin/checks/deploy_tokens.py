@@ -8,7 +8,7 @@ the operation holds its locks, because the groups may have changed in between.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from clussvc.admin.roles import Caller, Role
@@ -33,8 +33,24 @@ def is_granted(caller: Caller, declared: Declaration) -> bool:
     return caller.deploys is not None and declared.name in REQUESTS
 
 
-def denial(caller: Caller, action: str) -> Report:
+@dataclass(frozen=True, slots=True)
+class Avoidable:
+    """A denied action with a remedy that needs no administrator."""
+
+    action: str
+    remedy: str
+
+    def __str__(self) -> str:
+        return self.action
+
+
+def denial(caller: Caller, action: str | Avoidable) -> Report:
     """Return the refusal of an action."""
+    if isinstance(action, Avoidable):
+        template = "{who} may not {action}. {remedy}"
+        return Report.of(
+            "access-denied", Win32.ACCESS_DENIED, template, who=caller.who, action=action.action, remedy=action.remedy
+        )
     template = "{who} may not {action}. Leave that out, or ask an administrator to do it."
     return Report.of("access-denied", Win32.ACCESS_DENIED, template, who=caller.who, action=action)
 

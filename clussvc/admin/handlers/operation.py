@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
-from clussvc.admin.checks import deploy_tokens
+from clussvc.admin.checks import deploy_tokens, token_output
 from clussvc.admin.handlers.base import (
     BadArgument,
     Exposed,
@@ -47,11 +47,11 @@ class OperationHandler(Handler):
 
     @answers(api.operation.list)
     def list(self) -> Sequence[OperationRow]:
-        return [operation_row(operation) for operation in self.config.operations]
+        return [operation_row(self._visible(operation)) for operation in self.config.operations]
 
     @answers(api.operation.show)
     def show(self, number: int) -> OperationRow:
-        return operation_row(self._operation(number))
+        return operation_row(self._visible(self._operation(number)))
 
     @answers(api.operation.wait)
     def wait(self, number: int, wait_ms: int = 0, version: int | None = None) -> OperationRow:
@@ -65,7 +65,7 @@ class OperationHandler(Handler):
             has_news = operation.ended or (version is not None and operation.version > version)
             left_ms = int((until_s - time.monotonic()) * 1_000)
             if has_news or left_ms <= 0 or not self.access.wait_for_index(index + 1, left_ms):
-                return operation_row(operation)
+                return operation_row(self._visible(operation))
 
     @answers(api.operation.preview)
     def preview(self, start: Start) -> OperationPreview:
@@ -87,7 +87,7 @@ class OperationHandler(Handler):
 
     @answers(api.operation.leftovers)
     def leftovers(self, number: int) -> Sequence[str]:
-        operation = self._operation(number)
+        operation = self._visible(self._operation(number))
         if operation.ended:
             return [operation.progress.left_behind] if operation.progress.left_behind else []
         return leftovers_of(self.access.config(), operation)
@@ -97,6 +97,9 @@ class OperationHandler(Handler):
         operation = self._running(number)
         progress = abandoned_progress(self.access.config(), operation, f"{self.author.who} requested that")
         return SaveOperation(number=number, version=operation.version, progress=progress)
+
+    def _visible(self, operation: Operation) -> Operation:
+        return token_output.visible_operation(self.access.config(), self.caller, operation)
 
     def _running(self, number: int) -> Operation:
         operation = self._operation(number)

@@ -13,11 +13,11 @@ from clussvc.admin.document import BadDocument
 from clussvc.admin.document.notes import document_notes
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
 from clussvc.admin.many import DryRun, WhatIfRun
-from clussvc.admin.redaction import redactor_of_call, texts_in
+from clussvc.admin.redaction import UnprivilegedAccess, redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
-from clussvc.deployment.handler import aftermath, comparison, omissions, pruning, revisions
+from clussvc.deployment.handler import aftermath, comparison, omissions, pruning, revisions, rollback_notes
 from clussvc.deployment.handler.preflight import preflight
 from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
@@ -75,7 +75,8 @@ class Phases:
                 comparison.require_room(running, after)
             plans = comparison.plans_of(self._before, running, after, target)
             notes = [
-                *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource)
+                *self._rollback_notes(after, target),
+                *comparison.notes_of(self._before, running, after, target, lists_resources=not self._source.resource),
             ]
             notes += comparison.catch_up_notes(self._before, running, target)
             notes += task_notes(self._before, after)
@@ -143,6 +144,14 @@ class Phases:
                 revision = self._filled(group.revisions[-1], dry_run.config(), group, target)
                 _add(dry_run, [RecordRevision(group=group.id, revision=revision)])
         return Batch(updates=tuple(dry_run.updates), whole=True)
+
+    def _rollback_notes(self, after: Config, target: Target) -> Iterator[str]:
+        group = self._before.group_named(self._source.group)
+        if group is None or not target.restores:
+            return
+        itemize = not isinstance(cast("object", self._handler.access), UnprivilegedAccess)
+        yield from rollback_notes.other_groups_notes(self._before, group, target.restores)
+        yield from rollback_notes.restored_secrets_notes(self._before, after, group, itemize=itemize)
 
     def _target(self) -> Target:
         return target_of(self._before, self._source, self._plans)

@@ -207,15 +207,33 @@ def texts_of_property(name: str, value: PropertyValue, *, is_secret: bool) -> It
         for item in items:
             yield from _texts_of_file_item(item)
     elif name == SECRET_ENVIRONMENT:
-        yield from texts_of_secret(value)
-        yield from texts_of_secret(tuple(item.partition("=")[2] for item in items), is_assigned=True)
+        for item in items:
+            yield from _texts_of_variable(item, is_secret=True)
+    elif name == "Environment" and isinstance(value, tuple):
+        for item in items:
+            yield from _texts_of_variable(item, is_secret=is_secret)
     else:
         yield from texts_of_secret(value) if is_secret else embedded_secrets(value)
+
+
+def _texts_of_variable(item: str, *, is_secret: bool) -> Iterator[str]:
+    """Yield the texts of ``NAME=VALUE``. Unlike on a command line, the value does not end at a space.
+
+    Masking its first word wherever that occurs would reveal the word.
+    """
+    value = item.partition("=")[2]
+    first_word, _, rest = value.partition(" ")
+    for text in texts_of_secret(item) if is_secret else embedded_secrets(item):
+        if text != first_word or not rest.strip():
+            yield text
+    if is_secret:
+        yield from texts_of_secret(value, is_assigned=True)
 
 
 def texts_of_any_value(text: str) -> Iterator[str]:
     """Yield the texts to search for if it is unknown of which property this is a value or an item."""
     yield from texts_of_property(SECRET_ENVIRONMENT, text, is_secret=True)
+    yield from embedded_secrets(text)
     if "\n" in text:
         yield from _texts_of_file_item(text)
 

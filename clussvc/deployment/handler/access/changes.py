@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from clussvc.admin.checks.deploy_tokens import Avoidable
 from clussvc.deployment.handler.access import allow_list, programs
 from clussvc.global_update.object_values import DEPENDENCIES, PRIVATE, Values, config_objects, values_of
 from clussvc.model.config import Config, Group, Resource
@@ -15,7 +16,7 @@ from clussvc.model.resources.cluster_address import ADDRESS_RESOURCE, NAME_RESOU
 from clussvc.nlb.balancers import has_balancer
 
 
-def denied_changes(before: Config, after: Config, groups: Collection[str]) -> Iterator[str]:
+def denied_changes(before: Config, after: Config, groups: Collection[str]) -> Iterator[str | Avoidable]:
     """Yield each action that a token for the groups with these ids may not take, as in "change User of 'app'"."""
     old_objects = config_objects(before)
     new_objects = config_objects(after)
@@ -35,7 +36,7 @@ def denied_changes(before: Config, after: Config, groups: Collection[str]) -> It
             yield f"{'change' if old else 'create'} the {key[0]} {item.name!r}: it is limited to other groups"
 
 
-def _of_resource(before: Config, after: Config, resource: Resource, names: list[str]) -> Iterator[str]:
+def _of_resource(before: Config, after: Config, resource: Resource, names: list[str]) -> Iterator[str | Avoidable]:
     old = before.resources.get(resource.id)
     new = after.resources.get(resource.id)
     if old and new and has_balancer([old]) and names == [DEPENDENCIES]:
@@ -51,7 +52,7 @@ def _of_resource(before: Config, after: Config, resource: Resource, names: list[
         yield from _of_program(before, after, old, new, names)
 
 
-def _of_new(before: Config, after: Config, new: Resource) -> list[str]:
+def _of_new(before: Config, after: Config, new: Resource) -> list[str | Avoidable]:
     """Allow a new program that has no more than one of the group's programs already has."""
     namesake = before.group_named(new.name)
     is_reserved = new.name.casefold().startswith((ADDRESS_RESOURCE.casefold(), NAME_RESOURCE.casefold()))
@@ -69,7 +70,9 @@ def _of_new(before: Config, after: Config, new: Resource) -> list[str]:
     return min(verdicts, key=len, default=[unknown])
 
 
-def _of_program(before: Config, after: Config, old: Resource, new: Resource, names: list[str]) -> Iterator[str]:
+def _of_program(
+    before: Config, after: Config, old: Resource, new: Resource, names: list[str]
+) -> Iterator[str | Avoidable]:
     allowed = {*allow_list.OF_RESOURCE, *(PRIVATE + name for name in allow_list.PARAMETERS[new.type])}
     for name in names:
         if name not in allowed:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import PurePath
 from typing import Final
 
+from clussvc.admin.checks.deploy_tokens import Avoidable
 from clussvc.deployment.handler.access.allow_list import CONTAINER, PARAMETERS
 from clussvc.linux.guarded.walk import UnsafePathError, walking
 from clussvc.linux.process.run_as import owner_ids
@@ -56,7 +57,7 @@ def has_same_rights(first: Resource, second: Resource) -> bool:
     return account_of(first.private) == account_of(second.private) and _options(first) == _options(second)
 
 
-def denied_values(old: Resource, new: Resource, *, is_new: bool) -> Iterator[str]:
+def denied_values(old: Resource, new: Resource, *, is_new: bool) -> Iterator[str | Avoidable]:
     """Yield the denied actions. For a new resource, ``old`` is an existing one with the same rights."""
     if _repository(old) != _repository(new):
         yield f"give {new.name!r} an Image from another repository than {_repository(old)}"
@@ -70,26 +71,29 @@ def denied_values(old: Resource, new: Resource, *, is_new: bool) -> Iterator[str
         yield f"give {new.name!r} a malformed file: {error}"
         return
     for path, file in present:
-        problem = _file_problem(old, new, path, former.get(path), file)
-        if problem:
-            yield f"write the file {path} of {new.name!r}: {problem}"
+        yield from _denied_write(old, new, path, former.get(path), file)
     for path in sorted(former.keys() - dict(present).keys()):
         if not is_new and not _is_users(former[path], old):
             yield f"remove the file {path} of {new.name!r}: it has another owner or group than the program"
 
 
-def _file_problem(old: Resource, new: Resource, path: str, former: ConfigFile | None, file: ConfigFile) -> str:
+def _denied_write(
+    old: Resource, new: Resource, path: str, former: ConfigFile | None, file: ConfigFile
+) -> Iterator[str | Avoidable]:
+    action = f"write the file {path} of {new.name!r}"
     is_confined = is_in_user_directory(new.private, path)
     was_confined = is_in_user_directory(old.private, path)
     if file == former and is_confined == was_confined:
-        return ""
+        return
     if not _is_users(file, new) or (former is not None and not _is_users(former, old)):
-        return "it has another owner or group than the program"
-    if is_confined or (former is not None and not was_confined):
-        return ""
-    if new.type != CONTAINER:
-        return f"a new file must be below {USER_DIRECTORY}, so set that to a directory of the program's user"
-    return "root would create its mount point in a volume" if _is_in_volume(new, path) else ""
+        yield f"{action}: it has another owner or group than the program"
+    elif is_confined or (former is not None and not was_confined):
+        return
+    elif new.type != CONTAINER:
+        remedy = f"Set {USER_DIRECTORY} to a directory that the program's user can write to, and put the file there."
+        yield Avoidable(f"{action}: it is not below {USER_DIRECTORY}", remedy)
+    elif _is_in_volume(new, path):
+        yield f"{action}: root would create its mount point in a volume"
 
 
 def _files(resource: Resource) -> Iterator[tuple[str, ConfigFile]]:

@@ -8,17 +8,20 @@ from __future__ import annotations
 import os
 import shlex
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.config_files import files_in
+from clussvc.model.user_input.program_values import USER_DIRECTORY, is_in_user_directory
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.application.settings import Values, in_directory, text_of
+from clussvc.resources.types.application.user_directory import unwritable_directory
 from clussvc.resources.types.base import Finished, Process, Resource
-from clussvc.resources.types.needs import forbidden, missing
+from clussvc.resources.types.needs import forbidden, is_examined, missing
 
 DEFAULT_ENVIRONMENT: Final = {"PYTHONUNBUFFERED": "1"}
 """Python buffers output that does not go to a terminal, so ``print`` would not reach the resource's log."""
@@ -88,8 +91,22 @@ def node_problems(values: Values, commands: Sequence[Sequence[str]]) -> list[str
     lacking = missing(programs=located, files=sorted(scripts), directories=directories, users=users, groups=groups)
     return [
         *(lacking or forbidden(*settings.account_of(values), [*directories, *located])),
+        *(() if lacking else _unwritable_files(values, sorted(written))),
         *settings.unenforceable_limits(values),
     ]
+
+
+def _unwritable_files(values: Values, paths: Sequence[str]) -> Iterator[str]:
+    user, group = settings.account_of(values)
+    for path in paths:
+        if not is_in_user_directory(values, path) or not is_examined(path):
+            continue
+        directory = unwritable_directory(path, owner_ids(user, group)[0])
+        if directory:
+            yield (
+                f"the file {path} is below {USER_DIRECTORY}, but the user {user or 'root'} cannot write to "
+                f"{directory} on this node. Choose a directory of that user"
+            )
 
 
 def _host_name(resource: Resource, values: Values) -> str:

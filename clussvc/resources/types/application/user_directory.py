@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import PurePath
 from typing import Final
 
-from clussvc.linux.guarded.walk import walking
+from clussvc.linux.guarded.walk import UnsafePathError, walking
 from clussvc.model.user_input.program_values import USER_DIRECTORY
 from clussvc.resources.type_info import PropertyInfo
 
@@ -30,6 +30,22 @@ def in_parent_as(path: str, account: tuple[int, int], *, create: bool) -> Iterat
     with walking(path, follow=False, chosen_by=account[0]) as walk:
         walk.require_changeable()
         yield walk.entry.directory.descriptor, walk.entry.name
+
+
+def unwritable_directory(path: str, uid: int) -> str:
+    """Return the directory in which :func:`in_parent_as` would be refused, or an empty string. Creates nothing."""
+    for entry in (PurePath(path), *PurePath(path).parents):
+        try:
+            with walking(entry, follow=False, chosen_by=uid) as walk:
+                walk.require_changeable()
+        except FileNotFoundError:
+            continue  # Its directory would be created first.
+        except UnsafePathError:
+            return str(entry.parent)
+        except OSError:
+            return ""  # The start reports other errors.
+        break
+    return ""
 
 
 def _create_directory(parent: int, name: str, account: tuple[int, int]) -> None:

@@ -25,6 +25,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.sdk.jobs import Job
 from clussvc.resources.sdk.probing import ProbedResource
 from clussvc.resources.types.application import file_writer
+from clussvc.resources.types.application.program import node_problems
 from clussvc.resources.types.config_check import Trial
 from clussvc.service.queries.resource_logs.log_file import LogFile
 from tests.adapters.resources.conftest import spec, wait_until
@@ -107,6 +108,21 @@ def test_below_the_user_directory_neither_a_start_nor_a_hook_writes_where_the_us
 
     assert sorted(top.rglob("*")) == before
     assert (top / "public/note").read_text() == "public"
+
+
+@pytest.mark.parametrize(
+    ("path", "refused"), [("public/note", "public"), ("public/a/b/note", "public"), ("app/note", ""), ("app/a/b/c", "")]
+)
+def test_the_preflight_check_finds_where_the_user_cannot_write(top, monkeypatch, path, refused):
+    monkeypatch.setattr("clussvc.resources.types.application.program.is_examined", bool)
+    values = {"User": USER, "UserDirectory": str(top), "ConfigFiles": (file(f"{top}/{path}", "new"),)}
+    before = sorted(top.rglob("*"))
+
+    problems = node_problems(values, [["/bin/true"]])
+
+    assert len(problems) == bool(refused)
+    assert all(f"{USER} cannot write to {top}/{refused} on" in problem for problem in problems)
+    assert sorted(top.rglob("*")) == before
 
 
 @pytest.mark.parametrize(("next_id", "stays"), [("first#2", False), ("second", True)])

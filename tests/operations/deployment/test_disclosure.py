@@ -1,0 +1,85 @@
+"""What deployments must point out, and what they must withhold."""
+
+import pytest
+
+from clussvc import api
+from clussvc.admin.checks.token_output import WITHHELD
+from clussvc.model.security.redaction import Redactor, texts_of_property
+from tests.operations.deployment.test_tokens import Pipeline, app, shop
+from tests.operations.scenarios.deployment import Deployed
+
+
+def release(*groups, line="/v1", **parameters):
+    entries = {name: {"MinHealthyTime": 1, "Resources": {f"{name}-app": app(line, **parameters)}} for name in groups}
+    return {"groups": entries}
+
+
+class Groups(Pipeline):
+    documents = (release("SHOP", "WEB", "OTHER"),)
+
+
+def rollback_notes(world, group):
+    return "\n".join(world.send(api.operation.preview(api.deployment.roll_back(group)))["notes"])
+
+
+@pytest.mark.parametrize("name", ["SecretEnvironment", "Environment"])
+def test_the_first_word_of_a_password_is_not_masked_alone(name):
+    redactor = Redactor(texts_of_property(name, ("PGPASSWORD=change me",), is_secret=name != "Environment"))
+
+    assert redactor.redact("may not change it to change me") == "may not change it to ***"
+    assert redactor.redact("PGPASSWORD=change me") in ("***", "PGPASSWORD=***")
+
+
+@pytest.mark.parametrize(
+    ("name", "value"), [("CommandLine", "PGPASSWORD=hunter22 psql"), ("Environment", ("DSN=password=hunter22 host=a",))]
+)
+def test_a_password_still_ends_at_a_space_elsewhere(name, value):
+    assert Redactor(texts_of_property(name, value, is_secret=False)).redact("got hunter22") == "got ***"
+
+
+@pytest.mark.parametrize("groups", [["SHOP"], ["OTHER"], ["SHOP", "OTHER"]])
+def test_a_token_sees_the_errors_of_its_own_groups_only(groups):
+    world = Groups()
+    failed = world.run(api.deployment.apply(release(*groups, line="/bad")))
+    number = failed["number"]
+    is_foreign = "OTHER" in groups
+
+    listed = world.ci(api.operation.list())[-1]
+    for row in (listed, world.ci(api.operation.show(number)), world.ci(api.operation.wait(number))):
+        assert row["status"] == "rolled-back"
+        assert row["error"]["message"] == (WITHHELD if is_foreign else failed["error"]["message"])
+        assert row["lines"] == ([] if is_foreign else failed["lines"])
+    history = api.deployment.history(groups[0])
+    assert (world.ci(history)[-1]["error"] == WITHHELD) == is_foreign
+    assert world.send(history)[-1]["error"] not in ("", WITHHELD)
+
+
+def test_a_token_is_told_to_set_the_user_directory_itself():
+    message = Groups().denied(api.deployment.apply(shop(New=app(ConfigFiles={"/srv/mime.types": "a"}))))
+
+    assert "Set UserDirectory" in message
+    assert "administrator" not in message
+
+
+def test_a_rollback_names_the_secrets_that_return():
+    def version(text):
+        return release(
+            "SHOP",
+            SecretEnvironment={"PGPASSWORD": text, "SAME": "never-rotated"},
+            SecretConfigFiles={"/run/tls.key": text},
+            ConfigFiles={"/run/tls.crt": f"-----BEGIN CERTIFICATE-----\n{text}", "/run/app.conf": text},
+        )
+
+    notes = rollback_notes(Deployed(version("first-value"), version("second-value")), "SHOP")
+
+    assert all(name in notes for name in ("PGPASSWORD", "/run/tls.key", "/run/tls.crt"))
+    assert not any(text in notes for text in ("SAME", "app.conf", "-value"))
+
+
+def test_a_rollback_names_the_groups_that_stay():
+    world = Deployed(release("JOBS", "OTHER", line="/v0"), release("SHOP", "JOBS"), release("SHOP", "JOBS", line="/v2"))
+
+    assert "cluster deploy rollback JOBS --to 2" in rollback_notes(world, "SHOP")
+    assert "OTHER" not in rollback_notes(world, "SHOP")
+    world.run(api.deployment.roll_back("SHOP"))
+    assert "SHOP" not in rollback_notes(world, "JOBS")
