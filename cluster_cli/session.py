@@ -193,6 +193,14 @@ class Session:
             return  # The change itself is refused for the same reason, in its own words.
         warnings = [each for each in found["impact"]["warnings"] if only in ("", each["code"])]
         self.accept_risks(impact.risks({"warnings": warnings}))
+        self._announce_waits(found["impact"]["warnings"])
+
+    def _announce_waits(self, warnings: Sequence[Mapping[str, Any]]) -> None:
+        from clussvc.model.programs.task_runs import TASK_RUNNING
+
+        for warning in warnings:
+            if warning["code"] == TASK_RUNNING:
+                self.announce(warning["text"])
 
     def accept_risks(self, risks: Sequence[str]) -> None:
         """Warn, ask or refuse, according to ``on_risk``. Raises CommandFailed unless the change may be made."""
@@ -290,6 +298,9 @@ class Session:
         """Add a note to the text output. With JSON output, the information is in the data."""
         if not self.json:
             self._notes.append(sentence)
+
+    def announce(self, sentence: str) -> None:
+        """Show a note before a wait instead of with the result, if the front end can."""
 
     def advise(self, sentence: str) -> None:
         """Add a note that names the command to run next. The web console has buttons instead, and leaves it out."""

@@ -30,6 +30,19 @@ def full_disk_reported() -> Iterator[None]:
         sys.exit(f"Error: The output cannot be written: {error.strerror}. The command may have taken effect.")
 
 
+def has_input() -> bool:
+    """Return whether data from a pipe or a file wait on standard input. Nothing is read."""
+    import fcntl
+    import termios
+
+    if sys.stdin is None or sys.stdin.isatty():
+        return False
+    try:
+        return any(fcntl.ioctl(sys.stdin, termios.FIONREAD, bytes(4)))
+    except OSError:
+        return False
+
+
 def print_progress(line: str) -> None:
     """Print a progress line, and flush it so that it also appears at once in a pipe."""
     print(printable(line), flush=True)

@@ -192,6 +192,8 @@ def _deploy(session: Session, start: Start) -> Screen:
         session.print_warning(f"Warning: {warning}")
     if details["values"]:
         session.progress(render.printable("\n".join(preview.difference(session, details["values"]))) + "\n")
+    for note in planned["notes"]:
+        session.announce(note)
     session.tolerates_kills = True
     return commands.operation.run(session, start, lambda row: _deployed(session, row, details))
 

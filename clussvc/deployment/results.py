@@ -56,6 +56,8 @@ class Comparison(TypedDict):
     values: list[ChangedValue]
     notes: list[str]
     hooks: NotRequired[list[Encoded[Hook]]]
+    risks: NotRequired[list[str]]
+    warnings: NotRequired[list[str]]
 
 
 class Preflight(TypedDict):

@@ -24,6 +24,7 @@ from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import MASK, masked_value
 from clussvc.model.user_input.config_files import FILES, changed_lines
+from clussvc.model.user_input.programs import ENVIRONMENT
 
 TEXT_LENGTH_MAX: Final = 4_000
 """Longer texts are truncated in the history."""
@@ -170,12 +171,26 @@ def value_change(
         None if value is None else MASK if secret else masked_value(value) if name.startswith(PRIVATE) else value
         for value in (former, present)
     )
+    if to_show and name == PRIVATE + ENVIRONMENT and isinstance(former, tuple) and isinstance(present, tuple):
+        new = MASK if secret else _with_hidden_changes(former, present)
     if to_show and name == PRIVATE + FILES and isinstance(old, tuple | None) and isinstance(new, tuple | None):
         old, new = _file_excerpts(old, new)
     else:
         old, new = _truncated(old), _truncated(new)
     partial = (former, present) != (old, new)
     return ValueChange(kind=kind, object=object_name, name=name, old=old, new=new, partial=partial)
+
+
+def _with_hidden_changes(former: tuple[str, ...], present: tuple[str, ...]) -> tuple[str, ...]:
+    """Mask the present variables, and mark those that differ only in what is masked."""
+    known = set(former)
+    known_masked = {masked_value(item) for item in former}
+    shown = []
+    for item in present:
+        masked = str(masked_value(item))
+        is_hidden = item not in known and masked in known_masked
+        shown.append(f"{masked} (changed)" if is_hidden else masked)
+    return tuple(shown)
 
 
 def _file_excerpts(old: tuple[str, ...] | None, new: tuple[str, ...] | None) -> tuple[tuple[str, ...] | None, ...]:

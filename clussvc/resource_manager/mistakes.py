@@ -29,6 +29,7 @@ from clussvc.resource_manager.hooks.paths import escape_problem
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resource_manager.later_properties import level_mistakes
 from clussvc.resource_manager.probe_ports import probe_port_mistakes
+from clussvc.resource_manager.shell_syntax import shell_mistakes
 
 _MILLISECONDS: Final = {
     "PendingTimeout": ("pending_timeout_ms", 1_000),
@@ -54,6 +55,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         found += _exposed_secrets(config, owner, info)
         found += level_mistakes(config, owner)
         found += reset_mistakes(config, owner)
+        found += shell_mistakes(config, owner)
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
     else:
         found = [

@@ -13,6 +13,7 @@ from typing import Final
 
 from dotenv.parser import Binding, parse_stream
 
+PROBLEMS_SHOWN: Final = 20
 NAME: Final = r"[A-Za-z_][A-Za-z0-9_]*"
 _ASSIGNMENT: Final = re.compile(rf"(?:export[ \t]+)?(?P<name>{NAME})[ \t]*=(?P<value>.*)", re.DOTALL)
 _QUOTED: Final = re.compile(r"""(['"])(?P<inside>(?:\\.|(?!\1)[^\\])*)\1(?P<rest>.*)""", re.DOTALL)
@@ -26,7 +27,8 @@ _COMMENT: Final = "systemd reads this comment as part of the value; give it its 
 
 
 def parse_environment(text: str) -> dict[str, str]:
-    """Return the variables of a file. The last value of a name counts. Raises ValueError with the line."""
+    """Return the variables of a file. The last value of a name counts. Raises ValueError with the bad lines."""
+    problems = []
     variables = {}
     continued_line = 0
     for binding in parse_stream(io.StringIO(text, newline="")):
@@ -40,12 +42,17 @@ def parse_environment(text: str) -> dict[str, str]:
             continued_line = line + 1 if statement.endswith("\\") else 0
             continue
         if line == continued_line:
-            raise ValueError(f"line {line - 1}: systemd before 254 continues a comment after a backslash; remove it")
+            problems.append(f"line {line - 1}: systemd before 254 continues a comment after a backslash; remove it")
         try:
             name, value = _variable(binding, statement)
         except ValueError as error:
-            raise ValueError(f"line {line}: {error}") from None
+            problems.append(f"line {line}: {error}")
+            continue
         variables[name] = value
+    if problems[PROBLEMS_SHOWN:]:
+        problems[PROBLEMS_SHOWN:] = [f"and {len(problems) - PROBLEMS_SHOWN} more"]
+    if problems:
+        raise ValueError(";\n".join(problems))
     return variables
 
 

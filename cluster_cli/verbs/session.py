@@ -47,6 +47,7 @@ class LinuxSession(Session):
             print_progress=self._print_progress,
         )
         self._progress = Progress(sys.stderr)
+        self._announced: set[str] = set()
         self._paint = terminal.painter(sys.stdout)
 
     def paint(self, text: str, tone: str) -> str:
@@ -54,6 +55,13 @@ class LinuxSession(Session):
 
     def busy(self, label: str) -> None:
         self._progress.start(label)
+
+    def announce(self, sentence: str) -> None:
+        if self.json or self.whatif or sentence in self._announced:
+            return
+        self._announced.add(sentence)
+        self._progress.stop()
+        streams.print_error(f"Note: {sentence}")
 
     def relay_output(self, stdout: str, stderr: str) -> bool:
         if self.json:
@@ -75,8 +83,8 @@ class LinuxSession(Session):
         self._progress.detail = detail
 
     def _print_progress(self, line: str) -> None:
-        """Put the announcement of an action, which ends with dots, into the progress line. Print all else."""
-        if line.rstrip().endswith("..."):
+        """Put the announcement of an action, one line that ends with dots, into the progress line. Print all else."""
+        if line.rstrip().endswith("...") and "\n" not in line.strip():
             self._progress.start(line.strip())
         else:
             self._progress.stop()
@@ -92,7 +100,8 @@ class LinuxSession(Session):
             elif isinstance(outcome, Screen) and outcome.text:
                 print(terminal.printable(outcome.text), flush=True)
             for note in dict.fromkeys(self.notes):
-                streams.print_error(f"Note: {note}")
+                if note not in self._announced:
+                    streams.print_error(f"Note: {note}")
             exit_code = self._exit_code(outcome)
             return outcome.exit_code if isinstance(outcome, Screen) and outcome.exit_code else exit_code
         except BrokenPipeError:

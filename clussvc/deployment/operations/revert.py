@@ -18,6 +18,7 @@ from clussvc.operations.run import Run
 
 REVERTED_HEALTHY_S: Final = 2.0
 """The previous revision has proved itself, so a revert waits only for a program that exits at once."""
+_BEFORE_ROLLOUT: Final = ("prepare-failed", "preflight-failed", "release-failed")
 _PREVIOUS: Final = Source(revert=True)
 
 
@@ -37,7 +38,7 @@ def revert(run: Run, _: None) -> None:
             _revert_instances(run, plan)
     # An instance that does not run has no pinned values any more, so it may rejoin when it starts.
     ROLLOUT.change(run, api.deployment.complete(_PREVIOUS, plans), replace(ROLLOUT.load(run), broken=()))
-    run.explain_rollback(" ".join(map(_reverted, plans)))
+    run.explain_rollback(" ".join([*_log_advice(run, plans), *map(_reverted, plans)]))
 
 
 def _inverse(plan: GroupPlan) -> GroupPlan:
@@ -88,6 +89,15 @@ def _what_is_left(run: Run, plan: GroupPlan) -> str:
     restart = command("group", "restart", plan.name)
     sentences.append(f"Deploy a release that works, or restore the previous files and run '{restart}'.")
     return " ".join(sentences)
+
+
+def _log_advice(run: Run, plans: list[GroupPlan]) -> list[str]:
+    """Point to the output after a failure, whose message has only the last lines. That of a hook does so itself."""
+    error = run.current().progress.error
+    if error is None or error.status == Win32.CANCELLED or error.code in _BEFORE_ROLLOUT:
+        return []
+    commands = [f"'{command('logs', plan.name)}'" for plan in reversed(plans) if plan.rolls]
+    return [f"For the full output, run {' or '.join(commands[:3])}."] if commands else []
 
 
 def _reverted(plan: GroupPlan) -> str:

@@ -13,6 +13,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.deployment.values import CommandState
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
 from clussvc.operations.typed_state import from_json
+from cluster_cli import streams
 from cluster_cli.output.render import Screen
 from cluster_cli.session import FAILURES, Session, UsageError
 
@@ -25,6 +26,8 @@ def run(session: Session, resource: str, command: Sequence[str], node: str | Non
     session.require_level(HOOKS_LEVEL)
     if session.timeout_s == 0:
         raise UsageError("A command runs only while it is waited for. Use a Scheduled Task for work in the background.")
+    if streams.has_input():
+        session.print_warning("Note: Standard input is ignored. Give the command an argument, or a file on its node.")
     if session.whatif:
         name = session.call(api.resource.status(resource))[0]["name"]
         text = f"The command would run with the settings of '{name}', on {node or 'its owner'}."

@@ -84,6 +84,20 @@ def test_a_stop_names_the_run(user, line):
     assert "Its stop waits up to 3min" in output(user, line)
 
 
+@pytest.mark.parametrize(
+    "line", ["group move JOBS NODE3", "node drain NODE2", "deploy Job MemoryLimit=64 --min-healthy 0"]
+)
+def test_the_run_is_named_once_and_before_the_change(user, line, monkeypatch):
+    record_run(user)
+    before = user.access.config()
+    printed = []
+    monkeypatch.setattr("cluster_cli.streams.print_error", lambda text: printed.append((text, user.access.config())))
+
+    output(user, line)
+
+    assert [config is before for text, config in printed if "Its stop waits" in text] == [True]
+
+
 def test_a_stop_that_would_lose_the_run_needs_force(user):
     record_run(user, 3_600_000, outcome=Outcome.SUCCEEDED)
     record_run(user)

@@ -51,3 +51,8 @@ def test_an_ambiguous_line_is_refused_by_its_number_and_not_quoted(text, problem
     with pytest.raises(ValueError, match=f"^line 5: .*{problem}") as refusal:
         parse_environment(f"# first\nZ='1\n2'\r\n\n{text}\n")
     assert "hunter" not in str(refusal.value)
+
+
+def test_all_bad_lines_are_reported_up_to_a_limit():
+    with pytest.raises(ValueError, match=r"(?s)^line 1: .*line 3: .*line 21: .*and 3 more$"):
+        parse_environment("A=$b\nB=1\n" + "word\n" * 22)

@@ -1,0 +1,50 @@
+"""Finds shell syntax in the commands of a program, which run without a shell."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from clussvc.model.config import Config, Resource
+from clussvc.model.user_input.known_settings import SettingProblem
+from clussvc.model.user_input.program_hooks import PREPARE_COMMAND, RELEASE_COMMAND
+from clussvc.resource_manager.known_types import find_type
+
+_HOOKS: Final = (PREPARE_COMMAND, RELEASE_COMMAND)
+_COMMANDS: Final = (*_HOOKS, "CommandLine", "ReadinessCheck", "LivenessCheck")
+_QUOTED: Final = re.compile(r"""\\[^\n]|'[^']*'?|"(?:\\.|[^"\\])*+"?""", re.DOTALL)
+_SYNTAX: Final = re.compile(r"[|&;<>]{1,2}|`|\$(?=[\w{(])|(?<!\S)[#~]|(?<=/)\*|\*(?=\.)")
+_USE_SHELL: Final = "no shell is run. Use sh -c '...'"
+
+
+def shell_mistakes(config: Config, resource: Resource) -> Iterator[SettingProblem]:
+    """Yield the mistakes in the commands of a program. What release 0.4.0 accepted is only doubtful."""
+    if not supports_hooks(config, resource):
+        return
+    for name in _COMMANDS:
+        reason = shell_problem(str(resource.private.get(name, "")))
+        if reason:
+            yield SettingProblem(name=name, reason=reason, certain=name in _HOOKS or "Schedule" in resource.private)
+
+
+def shell_problem(line: str) -> str:
+    """Describe what only a shell would understand, if anything. No word is quoted, because it may be secret."""
+    unquoted = _QUOTED.sub("''", line.strip())
+    if re.match(r"\w+://", unquoted):
+        return ""
+    if "\n" in unquoted:
+        return "it has several lines, but runs as one command. Use sh -ec '...' for a script, or join the lines"
+    if re.match(r"[A-Za-z_]\w*=", unquoted):
+        return f"it begins with NAME=VALUE, but {_USE_SHELL} or Environment; if that is the program's name, quote it"
+    syntax = _SYNTAX.search(unquoted)
+    if syntax is None:
+        return ""
+    variable = ". A variable of a YAML file needs --var" if "${" in unquoted else ""
+    return f"it has an unquoted {syntax[0]}, but {_USE_SHELL}, or quote that word to pass it literally{variable}"
+
+
+def supports_hooks(config: Config, resource: Resource) -> bool:
+    """Return whether the resource is of a built-in type with hooks."""
+    info = find_type(config, resource.type)
+    return info is not None and not info.package and info.property_named(PREPARE_COMMAND) is not None
