@@ -14,9 +14,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
+from cluster_cli.lab import cgroups
+
 PRIVATE: Final = ("etc", "var", "srv", "mnt", "home", "usr/local")
 SHARED: Final = "/srv/shared"
 """The same directory on all machines: for disk images, witness directories and files to copy."""
+_IMAGE_STORE: Final = "/var/lib/containers"
+"""podman's store. It is a plain directory that starts empty, because podman cannot put its overlays on an overlay."""
 _WRITABLE: Final = ("var/lib", "var/log", "usr/local/bin", "srv/shared")
 """Directories that are created in advance: in a user namespace, an overlay cannot copy up those that the host's root
 owns.
@@ -73,8 +77,8 @@ def prepare(directory: Path, name: str, hosts: Mapping[str, str]) -> None:
 def boot_script(directory: Path) -> str:
     """Return the shell commands that mount the private directories. Run them on the machine at each boot."""
     shutil.rmtree(directory / "run", ignore_errors=True)
-    for path in (directory / "run", directory.parent / "shared"):
-        path.mkdir(exist_ok=True)
+    for path in (directory / "run", directory / "disk" / "containers", directory.parent / "shared"):
+        path.mkdir(parents=True, exist_ok=True)
     return " && ".join(map(shlex.join, _mounts(directory)))
 
 
@@ -90,7 +94,9 @@ def _mounts(directory: Path) -> Iterator[list[str]]:
     for name in PRIVATE:
         if os.path.isdir(f"/{name}"):
             yield overlay_command(directory, name)
-    yield ["mkdir", "-p", "/run/lock", "/run/clussvc"]
+    yield ["mkdir", "-p", "/run/lock", "/run/clussvc", _IMAGE_STORE]
     yield ["install", "-d", "-m", "1777", "/run/postgresql"]
     yield ["mount", "-n", "--bind", str(directory / "run"), "/run/clussvc"]
     yield ["mount", "-n", "--bind", str(directory.parent / "shared"), SHARED]
+    yield ["mount", "-n", "--bind", str(directory / "disk" / "containers"), _IMAGE_STORE]
+    yield from cgroups.mount_commands()
