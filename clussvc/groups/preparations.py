@@ -84,10 +84,14 @@ class PreparationIndex:
         for preparation in self._preparations:
             if _needs(config, resource, preparation, node):
                 needed.setdefault(preparation.resource.instance_of or preparation.resource.id, preparation)
-        return tuple(
-            ProviderSpec(name=preparation.key, type=PREPARATION_KIND, private={"Of": config.resources[base].name})
-            for base, preparation in needed.items()
-        )
+        return tuple(_entry(preparation, config.resources[base].name) for base, preparation in needed.items())
+
+
+def _entry(preparation: Preparation, resource_name: str) -> ProviderSpec:
+    private = {"Of": resource_name}
+    if IMAGE in preparation.values:
+        private[IMAGE] = str(preparation.values[IMAGE])
+    return ProviderSpec(name=preparation.key, type=PREPARATION_KIND, private=private)
 
 
 def _needs(config: Config, resource: Resource, preparation: Preparation, node: NodeId) -> bool:

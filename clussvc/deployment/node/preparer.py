@@ -80,7 +80,10 @@ class Preparer:
         """Collect the preparations that have ended, and start those that are due."""
         has_changed = self._changed.is_set()
         self._changed.clear()
-        config = self._config()
+        try:
+            config = self._config()
+        except ClusterError:
+            return  # A node that is joining has no configuration yet. Its first one arrives as a change.
         if has_changed:
             self._known = {preparation.key: preparation for preparation in with_upcoming([*all_preparations(config)])}
             self._retries = {key: retry for key, retry in self._retries.items() if key in self._known}

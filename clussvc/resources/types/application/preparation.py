@@ -14,7 +14,7 @@ from typing import Final
 
 from clussvc.linux.files import read_or_empty, replace_file
 from clussvc.model.errors import ClusterError
-from clussvc.model.user_input.program_hooks import PREPARATION_KIND, TIMEOUT_S_MAX
+from clussvc.model.user_input.program_hooks import IMAGE, PREPARATION_KIND, TIMEOUT_S_MAX
 from clussvc.resources.types.base import Resource
 
 RELEASES_KEPT: Final = 40
@@ -86,6 +86,14 @@ def is_prepared(resource: Resource) -> bool:
     """Return whether this node is prepared for the latest properties of the resource."""
     records = PreparationRecords(resource.run_folder.parent)
     return all(records.is_done(entry.name) for entry in resource.current_providers(PREPARATION_KIND))
+
+
+def forget_pulls(resource: Resource, image: str) -> None:
+    """Have the preparations that pulled this image run again before the resource starts."""
+    records = PreparationRecords(resource.run_folder.parent)
+    for entry in resource.current_providers(PREPARATION_KIND):
+        if getattr(entry, IMAGE, None) == image:
+            records.forget(entry.name)
 
 
 def await_preparations(resource: Resource) -> None:

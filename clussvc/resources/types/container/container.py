@@ -33,6 +33,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.user_input.program_hooks import PREPARATION_KIND
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL, SECRET_ENVIRONMENT
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort
 from clussvc.resource_manager.hooks.views import NodeView, ResourceView
@@ -42,7 +43,7 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_pr
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
-from clussvc.resources.types.application.preparation import await_preparations
+from clussvc.resources.types.application.preparation import await_preparations, forget_pulls
 from clussvc.resources.types.base import Finished, Resource, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.container import files as container_files
@@ -230,6 +231,8 @@ class Container(ServerType):
 
     def online(self) -> None:
         """Start the container, and wait until its checks pass."""
+        if self.resource.providers(PREPARATION_KIND) and self._lacks_image():
+            forget_pulls(self.resource, self.text("Image"))
         await_preparations(self.resource)
         super().online()
         self._checks.start(self.values)
@@ -282,6 +285,9 @@ class Container(ServerType):
     def remove_with_volumes(self) -> None:
         """Remove the container of a command, and its anonymous volumes."""
         self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", "--volumes", self._name])
+
+    def _lacks_image(self) -> bool:
+        return self.resource.run([*PODMAN, "image", "exists", "--", self.text("Image")]).status == 1
 
     def _run_check(self, argv: Sequence[str], limit_ms: int) -> Finished:
         return self.resource.run([*PODMAN, "exec", self._id, *argv], limit_ms=limit_ms)

@@ -7,23 +7,8 @@ import sys
 from clussvc import codec
 from clussvc.deployment.node import launcher
 from tests.adapters.resources.types.application.test_commands import file, job
+from tests.adapters.resources.types.container import image_registry
 from tests.adapters.resources.types.container.test_container import image, left, real  # noqa: F401
-
-REGISTRY = """
-import http.server, json, pathlib, sys
-class Registry(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        is_blob = "/blobs/" in self.path
-        body = pathlib.Path(sys.argv[1], self.path.rpartition(":")[2] if is_blob else "manifest.json").read_bytes()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/vnd.oci.image.manifest.v1+json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-server = http.server.HTTPServer(("127.0.0.1", 5000), Registry)
-print(flush=True)
-server.serve_forever()
-"""
 
 
 @real
@@ -41,11 +26,11 @@ def test_the_image_is_pulled_and_no_container_is_left(machine, site, image, tmp_
         assert not record.private.exists()
         return record.state()
 
-    site.run("podman", "push", "--format=oci", image, f"dir:{tmp_path}/image")
+    site.run("podman", "push", "--format=oci", image, f"dir:{tmp_path}/2")
     (tmp_path / "registries.conf").write_text('[[registry]]\nlocation = "127.0.0.1:5000"\ninsecure = true\n')
     monkeypatch.setenv("CONTAINERS_REGISTRIES_CONF", str(tmp_path / "registries.conf"))
     with subprocess.Popen(
-        [*machine[0], sys.executable, "-c", REGISTRY, tmp_path / "image"], stdout=subprocess.PIPE
+        [*machine[0], sys.executable, "-I", image_registry.__file__, "127.0.0.1", tmp_path], stdout=subprocess.PIPE
     ) as registry:
         try:
             registry.stdout.readline()

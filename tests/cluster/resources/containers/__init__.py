@@ -1,0 +1,1 @@
+"""Container resources on real nodes."""
