@@ -73,5 +73,5 @@ def test_no_command_is_offered_without_the_role_or_without_quorum(context, conso
     console.access.quorum = quorum
     with browser.console_page(context, console.link(role)) as page:
         press(page, "Load balancing", "link")
-        expect_text(page, "serves on 2 of 2 hosts" if quorum else "NODE1 does not know which hosts")
+        expect_text(page, "serves on 2 of 2 hosts" if quorum else "NODE1 has no quorum, so it can change nothing")
         assert page.locator("main button").count() == 0

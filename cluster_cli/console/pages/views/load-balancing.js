@@ -92,13 +92,14 @@ function share(farm, rule) {
 
 function hostRow(farm, host) {
   const known = farm.health !== "unknown";
+  const hasQuorum = known && !farm.problems.some(({ code }) => code === "nlb-without-quorum");
   return [
     nodeLink(host.node),
     hostState(host),
     known ? (host.serving ? "Yes" : "No") : none("Unknown"),
     host.rules.map((each) => share(farm, each)),
     host.connections?.toLocaleString("en"),
-    known && hostActions(farm, host),
+    hasQuorum && hostActions(farm, host),
   ];
 }
 

@@ -69,6 +69,12 @@ export const SECTIONS = {
       control: "number",
     }),
   ],
+  Changes: [
+    setting("AllowCheckTimeouts", "Accept a change of a resource even if its check times out.", {
+      control: "flag",
+      default: 0,
+    }),
+  ],
   Logging: [
     setting("ClusterLogLevel", "The lowest level that the service log records.", {
       control: "choice",
