@@ -25,7 +25,7 @@ def shell_mistakes(config: Config, resource: Resource) -> Iterator[SettingProble
     for name in _COMMANDS:
         reason = shell_problem(str(resource.private.get(name, "")))
         if reason:
-            yield SettingProblem(name=name, reason=reason, certain=name in _HOOKS or "Schedule" in resource.private)
+            yield SettingProblem(name=name, reason=reason, certain=name in _HOOKS)
 
 
 def shell_problem(line: str) -> str:

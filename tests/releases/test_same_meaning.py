@@ -74,7 +74,7 @@ REFUSED_SINCE_0_3_0 = {
         lambda line, old: line[-2:] == ["A=1", "A=2"],
         lambda line, old: sum(bool(re.match("(/|--)cluster[:=]", word)) for word in line) > 1,
         lambda line, old: (
-            (old["object"] == "cluster" or line[1] not in syntax.OBJECT_KEYWORDS)
+            (old["object"] == "cluster" or line[1] not in syntax.OBJECT_KEYWORDS or line[1:2] == line[2:3])
             and any(word.startswith("--cluster") for word in line[2:])
         ),
     ),

@@ -36,7 +36,7 @@ def lost_users(before: Config, resources: Sequence[Resource]) -> Iterator[LostUs
             continue
         default = "the image's user, which may be root" if IMAGE in program.private else "root"
         text = f"Resource '{program.name}' loses its User, and will run as {default}. Set User, even if it is root."
-        yield LostUser(text=text, risky="Schedule" in program.private or _has_hooks(old) or _has_hooks(program))
+        yield LostUser(text=text, risky=_has_hooks(old) or _has_hooks(program))
 
 
 def require_variables(before: Config, resources: Sequence[Resource]) -> None:

@@ -84,3 +84,10 @@ def test_waiting_input_is_noticed_and_not_consumed(tmp_path, monkeypatch, text):
         monkeypatch.setattr("sys.stdin", stream)
         assert streams.has_input() == bool(text)
         assert stream.read() == text
+
+
+def test_a_task_keeps_the_command_line_that_an_earlier_release_accepted(deploy, tmp_path):
+    deploy()
+    values = ("CommandLine=/usr/bin/find /tmp -name *.log", "Schedule=@daily")
+    created = run_command(tmp_path, "resource", "create", "Job", "--group", "WEB", "--type", "Scheduled Task", *values)
+    assert created.exit_code == 0, created.output
