@@ -185,7 +185,8 @@ def test_a_window_starts_a_run(site):
     site.hosts["node2"].sh(f"cluster patch schedule '{start:%Y-%m-%d %H:%M}'")
 
     eventually(lambda: "schedule" in site.data("patch report")["author"], "it starts", timeout_s=120)
-    assert set(outcomes(site.finished_report()).values()) == {"patched"}
+    report = site.finished_report()
+    assert set(outcomes(report).values()) == {"patched"}, str(report)
 
 
 def test_an_update_that_breaks_a_service_spares_its_last_node(site):

@@ -189,6 +189,7 @@ def fail_a_node(database, page):
     page.emulate_media(color_scheme="dark")
     browser.check_accessibility(page)
     press(page, "WEB", "link")
+    press(page, "Availability", "tab")
     expect_text(page, "Node NODE2 went down")
     expect_text(page, "WEB was down for")
     open_page(page, "History")
