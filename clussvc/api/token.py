@@ -17,7 +17,7 @@ DEFAULT_VALID_S: Final = 90 * 86_400
 
 @OBJECT.query(Role.ADMINISTRATOR)
 def status() -> list[TokenStatus]:
-    """Return the API tokens, without their secrets. An expired token is listed until it is revoked."""
+    """Return the API tokens, without their secrets. An expired one stays until it is revoked or the list is full."""
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")

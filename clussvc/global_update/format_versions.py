@@ -69,6 +69,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("FoundCluster", "time_zone"): 16,
     ("NodeDown", "waits_ms"): 16,
     ("NodeFenced", "duration_ms"): 16,
+    ("NoteCertificate", "existing"): 16,
     ("ReportStates", "starts"): 16,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
@@ -176,6 +177,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         "patch_scheduled_ms",
         "outage_reported_ms",
         "certificate_expiry_ms",
+        "certificates_forgotten",
     ),
     "Node": (
         *later_fields("node"),

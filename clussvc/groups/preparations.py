@@ -34,7 +34,12 @@ class Preparation:
     def key(self) -> str:
         """``RESOURCE-RELEASE``, two digests that all instances share."""
         base = self.resource.instance_of or self.resource.id
-        return f"{hashlib.sha256(base.encode()).hexdigest()[:16]}-{program_hooks.release_digest(self.values)[:32]}"
+        return f"{resource_digest(base)}-{program_hooks.release_digest(self.values)[:32]}"
+
+
+def resource_digest(resource: str) -> str:
+    """Return the first part of the keys of a resource's preparations."""
+    return hashlib.sha256(resource.encode()).hexdigest()[:16]
 
 
 def is_program(config: Config, resource: Resource) -> bool:

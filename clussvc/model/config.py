@@ -705,6 +705,8 @@ class Config:
     certificates: tuple[Certificate, ...] = ()
     certificate_expiry_ms: Mapping[str, int] = field(default_factory=dict)
     """For the key of a recorded certificate, when its latest renewal expires; from functional level 2 on."""
+    certificates_forgotten: bool = False
+    """Records were dropped from the full table, so only recorded certificates are valid. From level 4 on."""
     api_tokens: tuple[ApiToken, ...] = ()
     """The tokens of the HTTP API, from functional level 3 on."""
     token_groups: Mapping[str, tuple[GroupId, ...]] = field(default_factory=dict)

@@ -26,7 +26,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.resources.checkpoint_size import checkpoint_size
-from clussvc.monitor.displaced_files import DisplacedFiles
+from clussvc.monitor.displaced_files import DisplacedFiles, with_entry
 from clussvc.monitor.resource_slot import ResourceSlot
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class CheckpointManager:
                 continue
             try:
                 self._restore(slot, each)
-                content = json.dumps({**restored, each.id: stamp}).encode()
+                content = json.dumps(with_entry(restored, each.id, stamp, in_use=self._specs)).encode()
                 write_atomically(self._restored_file, content, mode=0o600)
             except (OSError, ClusterError) as error:
                 raise ClusterError("checkpoint-not-restored", f"{each.path} was not restored: {error}") from error
@@ -95,6 +95,14 @@ class CheckpointManager:
         except (OSError, ValueError):
             return {}
         return found if isinstance(found, dict) else {}
+
+    def forget(self, slot: ResourceSlot) -> None:
+        """Release the memory for a closed resource."""
+        self._warned.pop(slot.spec.resource, None)
+        for checkpoint in slot.spec.checkpoints:
+            self._seen.pop(checkpoint.id, None)
+            self._reported.pop(checkpoint.id, None)
+            self._specs.pop(checkpoint.id, None)
 
     def concerns(self, slot: ResourceSlot) -> bool:
         """Return whether the resource has checkpoints, or a warning about one that was removed."""

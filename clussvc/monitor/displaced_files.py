@@ -6,12 +6,27 @@ import hashlib
 import json
 import os
 import threading
+from collections.abc import Container, Mapping
 from pathlib import Path
+from typing import Final
 
 from clussvc.linux import archives
 from clussvc.linux.files import read_record, write_atomically
 from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.model.errors import ClusterError
+
+ENTRIES_MAX: Final = 2_000
+"""For a record by checkpoint. A monitor does not learn which checkpoints were deleted."""
+
+
+def with_entry(record: Mapping[str, object], key: str, value: str, in_use: Container[str] = ()) -> dict[str, object]:
+    """Return a record with this as its newest entry, and without the oldest unused ones beyond the limit."""
+    entries = {name: known for name, known in record.items() if name != key}
+    unused = [name for name in entries if name not in in_use]
+    excess = max(len(entries) + 1 - ENTRIES_MAX, 0)
+    for name in unused[:excess]:
+        del entries[name]
+    return {**entries, key: value}
 
 
 class DisplacedFiles:
@@ -28,7 +43,7 @@ class DisplacedFiles:
         with self._lock:
             known, digest = read_record(self._file), "" if packed is None else hashlib.sha256(packed).hexdigest()
             if known.get(checkpoint, "") != digest:
-                write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
+                write_atomically(self._file, json.dumps(with_entry(known, checkpoint, digest)).encode(), mode=0o600)
 
     def keep(self, checkpoint: str, path: GuardedPath, incoming: bytes) -> Path | None:
         """Back up the path before ``incoming`` replaces it, and return the backup; None if nothing would be lost.

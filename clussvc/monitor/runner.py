@@ -99,7 +99,7 @@ from clussvc.monitor.process.output_files import OutputFiles
 from clussvc.monitor.process.reaper import OrphanReaper
 from clussvc.monitor.process.spawner import Spawner
 from clussvc.monitor.process.tags import ProcessTags
-from clussvc.monitor.resource_slot import TypeRegistry
+from clussvc.monitor.resource_slot import ResourceSlot, TypeRegistry
 from clussvc.monitor.service_link import BATCH_MS, ServiceLink
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.resumer import Resumer
@@ -171,6 +171,7 @@ class ResourceMonitor(HandleSink):
             is_terminating_all=lambda: self._terminate_requests.in_progress > 0,
             lease_runs=self.lease_runs,
             bring_online=lambda slot, command: self._commands.bring_online(slot, command),
+            on_closed=self._forget,
         )
         self._sync_set_client = SyncSetClient(self._send_sync_set_request)
         self._fd_watcher = FdWatcher(self._loop, self._states.run_event_handler)
@@ -219,7 +220,13 @@ class ResourceMonitor(HandleSink):
             report=self._link.report,
         )
 
+    def _forget(self, slot: ResourceSlot) -> None:
+        self._outputs.logs.close(slot.spec.resource)
+        self._cgroups.forget_limits(slot.spec.resource)
+        self._checkpoints.forget(slot)
+
     def _make_handle(self, spec: ResourceSpec) -> ResourceHandle:
+        self._outputs.logs.open(spec.resource)
         return ResourceHandle(
             spec,
             run_folder=self._run_dir,
@@ -396,7 +403,6 @@ class ResourceMonitor(HandleSink):
                 self._open(spec)
             case CloseResource(resource=resource):
                 self._commands.close(resource)
-                self._outputs.logs.log_of(resource).spool.forget()
             case BringOnline() | TakeOffline() | TerminateResource() | ResumeResource():
                 self._commands.change(command)
             case TerminateEverything():

@@ -52,6 +52,7 @@ class StateTable:
         is_terminating_all: Callable[[], bool],
         lease_runs: Callable[[], bool],
         bring_online: Callable[[ResourceSlot, BringOnline], None],
+        on_closed: Callable[[ResourceSlot], None],
     ) -> None:
         """``is_terminating_all`` reports whether a terminate-all is in progress. ``bring_online`` executes a command
         that had to wait for a call to return.
@@ -65,6 +66,7 @@ class StateTable:
         self._is_terminating_all = is_terminating_all
         self._lease_runs = lease_runs
         self._bring_online = bring_online
+        self._on_closed = on_closed
 
     def _is_paused(self, slot: ResourceSlot) -> bool:
         """Return whether the resource is suspended or may be about to be, so that its health checks mean nothing."""
@@ -210,6 +212,7 @@ class StateTable:
             self._marks.forget(slot.spec.resource)
             masking.know_properties(slot.spec.resource)
             del self.slots[slot.spec.resource]
+            self._on_closed(slot)
 
     _finished: Final = {
         CallKind.OPEN: _opened,

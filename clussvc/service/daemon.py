@@ -137,6 +137,7 @@ from clussvc.service.workers.operations import OperationWorker
 from clussvc.service.workers.permits import PERMIT_TOPIC, PermitKeeper
 from clussvc.service.workers.sampler import node_sampler
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
+from clussvc.service.workers.sweeper import Sweeper
 from clussvc.service.workers.witness import WitnessManager
 from clussvc.setup.bootstrap import Bootstrap, next_boot, raise_boot, read_bootstrap, read_initial_snapshot
 from clussvc.setup.clone_check import mark_clone, refuse_clone
@@ -275,6 +276,7 @@ class ClusterService(Runtime):
             execute=self.execute,
         )
         self._preparer = Preparer(node, self._node_config.run, self.config, self._readiness.check_now)
+        self._sweeper = Sweeper(self._node_config.run, self.config, lambda: self._view.phase is NodePhase.MEMBER)
 
     def _open_tie_breakers(self) -> None:
         """Create the components that resolve a split brain: fencing and the witness."""
@@ -682,6 +684,7 @@ class ClusterService(Runtime):
         self._types.start()
         self._readiness.start()
         self._preparer.start()
+        self._sweeper.start()
         self._second_copies.start(self._core.config)
         self._announcer.start()
         self._permits.start()
@@ -740,6 +743,7 @@ class ClusterService(Runtime):
         self._type_problems.stop()
         self._readiness.stop()
         self._preparer.stop()
+        self._sweeper.stop()
         self._second_copies.stop()
         self._inspector.close()
         self._background_inspector.close()

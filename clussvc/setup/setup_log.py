@@ -19,6 +19,7 @@ from clussvc.model.user_input.text import sanitize
 from clussvc.setup.node_config import DEFAULT_FILE
 
 DEFAULT_PATH: Final = "/var/log/clussvc-setup.log"
+SETUP_LOG_BYTES_MAX: Final = 1 << 20
 
 
 def log_setup(config_path: Path, argv: Sequence[str], outcome: str) -> None:
@@ -26,6 +27,9 @@ def log_setup(config_path: Path, argv: Sequence[str], outcome: str) -> None:
     path = os.environ.get("CLUSSVC_SETUP_LOG") or (DEFAULT_PATH if config_path == DEFAULT_FILE else "")
     if path:
         line = f"{stamp(time.time_ns() // 1_000_000)}Z uid={os.getuid()} clussvc {shlex.join(argv)}: {outcome}"
+        with contextlib.suppress(OSError):
+            if os.path.getsize(path) > SETUP_LOG_BYTES_MAX:
+                os.replace(path, f"{path}.1")
         with (
             contextlib.suppress(OSError),
             open(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600), "w") as log,

@@ -44,7 +44,7 @@ from clussvc.diagnostics.status.overview import overview
 from clussvc.diagnostics.status.tolerance import tolerance
 from clussvc.global_update import updates
 from clussvc.global_update.apply.cluster import set_cluster_properties
-from clussvc.global_update.apply.credentials.certificates import is_revoked
+from clussvc.global_update.apply.credentials.certificates import FORGETTING_LEVEL, is_revoked
 from clussvc.global_update.result import Accepted
 from clussvc.global_update.updates import Update
 from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
@@ -364,7 +364,7 @@ class ClusterHandler(Handler):
         created = self.access.make_admin_certificate(name=name, role=found.word)
         if self.config.level and (self.access.view().holds_quorum or not self.caller.local):
             refusal = self._record_certificate(name, created["id"], found.word, created["certificate"])
-            if refusal is not None and not self.caller.local:
+            if refusal is not None and (refusal.code == "limit-reached" or not self.caller.local):
                 raise Refused(refusal)
         if is_revoked(self.config, name, created["id"]):
             raise BadArgument(
@@ -404,7 +404,9 @@ class ClusterHandler(Handler):
             expires_ms = expiry_ms_of(certificate) if self.config.level >= 2 else 0
         except ValueError:
             expires_ms = 0
-        return self.execute(updates.RecordCertificate(name=name, key=key, role=role, expires_ms=expires_ms), None)
+        existing = key == self.caller.key and self.config.level >= FORGETTING_LEVEL
+        update = updates.RecordCertificate(name=name, key=key, role=role, expires_ms=expires_ms, existing=existing)
+        return self.execute(update, None)
 
     @answers(api.cluster.what_if)
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Simulation:

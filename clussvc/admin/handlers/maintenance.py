@@ -17,6 +17,7 @@ from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
+from clussvc.global_update.apply.credentials.certificates import FORGETTING_LEVEL
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
     Batch,
@@ -165,7 +166,8 @@ class UpkeepHandler(ConsoleAccess):
         number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
         valid_names = {each.name for each in self.config.certificates if not each.revoked}
         if not dry:
-            own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word)
+            existing = self.config.level >= FORGETTING_LEVEL
+            own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word, existing=existing)
             for update in (own, RotateKeys(number=number)):
                 raise_if_refused(self.execute(update, None))
             self._rotate(number, nodes)

@@ -40,6 +40,7 @@ from clussvc.consensus.raft.members import RaftMembers
 from clussvc.consensus.raft.persistence.entries import Entry, is_command
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity, reconcile
+from clussvc.consensus.raft.persistence.replay_cost import ReplayCost
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.storage import DiskStorage, FileStorage
 from clussvc.consensus.raft.proposals import PendingProposals
@@ -146,6 +147,7 @@ class RaftNode:
         self._state_machine = state_machine
         self._settings = settings
         self._now_s = now_s
+        self._replay_cost = ReplayCost()
         self._on_fatal = on_fatal
         self._storage = storage if storage is not None else DiskStorage()
         self._snapshot_path = directory / SNAPSHOT_NAME
@@ -630,12 +632,14 @@ class RaftNode:
         """Apply a command. This is the body of the replicated method, which the library calls in log order."""
         self._failure.raise_if_any()
         retired = self._state_machine.retired
+        began_s = self._now_s()
         try:
             result = self._state_machine.apply(self._applied + 1, text.encode("latin-1"))
         except BaseException as error:
             # The library would retry the command for ever. The exception breaks its loop and stops the node.
             self._failure.record(error if isinstance(error, Exception) else RuntimeError(repr(error)))
             raise RaftFatal(f"command {self._applied + 1} could not be applied: {error!r}") from error
+        self._replay_cost.add_command(began_s, self._now_s())
         # Commands after the final entry are not numbered. The next quorum's log continues the numbering.
         self._applied += 0 if retired else 1
         return result
@@ -646,9 +650,9 @@ class RaftNode:
         if self._now_s() < self._compact_from_s:
             return
         settled = self._raft.raftLastApplied - self._journal.first_index
-        if settled >= self._settings.compaction_entries or (
-            settled >= 10 and self._journal.size_bytes > self._settings.compaction_bytes
-        ):
+        is_large = settled >= 10 and self._journal.size_bytes > self._settings.compaction_bytes
+        is_slow = settled >= 3 and self._replay_cost.needs_snapshot(self._now_s())
+        if settled >= self._settings.compaction_entries or is_large or is_slow:
             self._raft.forceLogCompaction()
 
     def _write_snapshot(self, path: str, data: tuple[Entry, Entry, Iterable[RaftPeer]]) -> None:
@@ -657,6 +661,7 @@ class RaftNode:
         Errors are recorded here, because the library swallows exceptions.
         """
         last, previous, _ = data
+        began_s = self._now_s()
         # A joining node is in its own first list of members. A learner may never be added, and must not believe it was.
         unconfirmed = {self._node_id} if self._guard.awaits_membership() else set()
         try:
@@ -682,6 +687,7 @@ class RaftNode:
         # on now.
         self._guard.log_replaced(self._members.base)
         self._snapshots_written += 1
+        self._replay_cost.reset(snapshot_s=self._now_s() - began_s)
 
     def _load_snapshot(self, path: str) -> tuple[Entry, Entry, list[RaftPeer]]:
         """Load a snapshot for the library, at start or after receiving one.

@@ -19,6 +19,8 @@ class RecordCertificate:
     role: str
     expires_ms: int = 0
     """When it expires, or 0 if that is not known. For a key that is already recorded, this reports a renewal."""
+    existing: bool = False
+    """The key was issued earlier. It is ignored if it has been revoked since the proposer checked it."""
 
 
 @tagged("RevokeCertificate")

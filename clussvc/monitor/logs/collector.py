@@ -41,6 +41,9 @@ class LogCollector:
         self._wake = wake
         self._logs: dict[ResourceId, ResourceLog] = {}
         self._creating = threading.Lock()
+        self._closed: set[ResourceId] = set()
+        self._closing = threading.Lock()
+        """Guards ``_closed``. It is never held during disk access."""
         self._due: set[ResourceId] = set()
         self._waiting: set[ResourceId] = set()
         self._stored: dict[ResourceId, StoredLog] = {}
@@ -51,10 +54,22 @@ class LogCollector:
 
     def log_of(self, resource: ResourceId) -> ResourceLog:
         """Return the log of a resource. Any thread may call this."""
-        if resource not in self._logs:
+        log = self._logs.get(resource)
+        if log is None:
             path = self.spool_directory / store.file_name(resource)
-            self._logs.setdefault(resource, ResourceLog(path, partial(self._request, resource)))
-        return self._logs[resource]
+            log = self._logs.setdefault(resource, ResourceLog(path, partial(self._request, resource)))
+        return log
+
+    def open(self, resource: ResourceId) -> None:
+        """Keep the log of a resource that is opened, even if it was closed a moment ago."""
+        with self._closing:
+            self._closed.discard(resource)
+
+    def close(self, resource: ResourceId) -> None:
+        """Have the memory and the spool file of a resource released once its last lines are stored."""
+        with self._closing:
+            self._closed.add(resource)
+        self._wake()
 
     def open_output(self, resource: ResourceId) -> int:
         """Return a descriptor for the output of a process, which the caller must close. Raises OSError."""
@@ -81,9 +96,28 @@ class LogCollector:
             left = ResourceLog(path, lambda: None)
             left.has_spool = True
             self._append(resource, left.take_lines(ROUND_BYTES_MAX, flush=True))
-            with self._creating, contextlib.suppress(OSError):
-                if resource not in self._logs or not self._logs[resource].has_spool:
-                    path.unlink()
+            self._stored.pop(resource, None)
+            self._remove_spool(resource, path)
+
+    def _remove_spool(self, resource: ResourceId, path: Path) -> None:
+        with self._creating, contextlib.suppress(OSError):
+            if resource not in self._logs or not self._logs[resource].has_spool:
+                path.unlink()
+
+    def _release(self, resource: ResourceId) -> None:
+        log = self.log_of(resource)
+        if log.has_spool and log.spool.is_in_use():
+            return  # A process has outlived the resource. Its output would fill the disk if nothing collected it.
+        self._append(resource, log.take_lines(ROUND_BYTES_MAX, flush=True))
+        with self._closing:
+            if resource not in self._closed or log.is_waiting:
+                return
+            self._closed.remove(resource)
+            del self._logs[resource]
+        self._stored.pop(resource, None)
+        self._with_gap.discard(resource)
+        self._waiting.discard(resource)
+        self._remove_spool(resource, log.spool.path)
 
     def collect(self, changed_files: Iterable[str] | None, *, flush: bool = False) -> None:
         """Store the new lines. ``changed_files`` are the names of the changed spool files; None if they are unknown."""
@@ -96,11 +130,15 @@ class LogCollector:
         share_bytes = max(ROUND_BYTES_MAX // max(len(due), 1), 2 * LINE_BYTES_MAX)
         self.is_flooded = False
         for resource in due:
-            log = self._logs[resource]
+            log = self._logs.get(resource)
+            if log is None:
+                continue
             self._append(resource, log.take_lines(share_bytes, flush=flush))
             self.is_flooded |= log.is_flooding
             if log.is_waiting:
                 self._waiting.add(resource)
+        for resource in self._closed.copy():
+            self._release(resource)
         if self._unpruned_bytes >= PRUNE_EVERY_BYTES or time.monotonic() - self._pruned_at_s > PRUNE_EVERY_S:
             self._unpruned_bytes, self._pruned_at_s = 0, time.monotonic()
             with contextlib.suppress(OSError):

@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import fcntl
 import os
+import signal
 import time
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -102,9 +104,16 @@ class Spool:
         modified_ms = min(status.st_mtime_ns + FILE_CLOCK_LAG_NS, time.time_ns()) // 1_000_000
         return Taken(chunks, skipped, status.st_size, modified_ms)
 
-    def forget(self) -> None:
-        """Free the memory of the collected output."""
-        self._collected = self._collected._replace(tail=b"")
+    def is_in_use(self) -> bool:
+        """Return whether a process has the file open for writing, in which case the kernel grants no file lease."""
+        try:
+            with open(self.path, "rb", buffering=0) as file:
+                fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGCHLD)  # A broken lease would otherwise send a fatal SIGIO.
+                fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+                fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+        except OSError as error:
+            return error.errno == errno.EAGAIN
+        return False
 
     def recent(self) -> tuple[bytes, int]:
         """Return the end of the output, whether collected or not, and the length of all output so far."""

@@ -126,6 +126,7 @@ class MonitorCgroups:
         self._wanted = threading.Event()
         self._frozen: set[ResourceId] = set()
         self._limits: dict[ResourceId, Limits] = {}
+        self._has_used_limits = False
         self._v1_file, self._v1_prefix = run_dir / V1_PREFIX_FILE, secrets.token_hex(4)
         self.exiting = ExitingProcesses()
         self.held = HeldSockets()
@@ -184,7 +185,7 @@ class MonitorCgroups:
 
     def new_limits(self, resource: ResourceId) -> Limits:
         """Return the limits for one run of a resource. They end with its cgroup."""
-        if not self._limits:
+        if not self._has_used_limits:
             with contextlib.suppress(OSError):
                 remove_v1_groups(self._v1_file)
                 replace_file(self._v1_file, self._v1_prefix.encode())
@@ -193,7 +194,12 @@ class MonitorCgroups:
             group.path if group else None, top.path if top else None, f"clussvc-{self._v1_prefix}-{_name(resource)}"
         )
         self._limits[resource] = limits
+        self._has_used_limits = True
         return limits
+
+    def forget_limits(self, resource: ResourceId) -> None:
+        """Drop the limits of a closed resource."""
+        self._limits.pop(resource, None)
 
     def members(self) -> set[int]:
         """Return the processes of this monitor's resources and those left by crashed monitors."""
@@ -310,7 +316,7 @@ class MonitorCgroups:
     def remove_stale(self) -> None:
         """Remove the cgroups of crashed monitors after their processes were killed."""
         if self._former and not self.exiting.remain():
-            if not self._limits:
+            if not self._has_used_limits:
                 remove_v1_groups(self._v1_file)
             self._former = [group for group in self._former if not group.remove(REMOVE_TIMEOUT_MS)]
             self._write([*self._former, *self._own()])

@@ -58,10 +58,13 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
 
 def _start(path: Path, word: str, request: Mapping[str, Any]) -> None:
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    for old in path.parent.glob("*.json"):
-        if time.time() - old.stat().st_mtime > KEPT_S and not _is_running(old):
-            old.with_suffix(".pid").unlink(missing_ok=True)
-            old.unlink()
+    for old in [*path.parent.glob("*.json"), *path.parent.glob("*.pid")]:
+        with contextlib.suppress(FileNotFoundError):
+            # A job that was killed early has only its pid file.
+            is_last_written = old.suffix == ".json" or not old.with_suffix(".json").exists()
+            if is_last_written and time.time() - old.stat().st_mtime > KEPT_S and not _is_running(old):
+                old.with_suffix(".pid").unlink(missing_ok=True)
+                old.unlink()
     argv = [sys.executable, "-m", "clussvc.service.job_main", str(path), word]
     process = subprocess.Popen(argv, stdin=subprocess.PIPE, start_new_session=True)
     path.with_suffix(".pid").write_text(json.dumps([process.pid, started_at(process.pid)]))

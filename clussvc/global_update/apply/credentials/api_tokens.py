@@ -13,20 +13,28 @@ from clussvc.model.reports import Report, limit_reached, object_exists
 from clussvc.model.security.api_tokens import ApiToken
 
 API_TOKENS_MAX: Final = 500
+FORGETTING_LEVEL: Final = 4
 
 
-def create_api_token(config: Config, update: CreateApiToken) -> Result:
-    """Record a token under a name that is not in use."""
+def create_api_token(config: Config, update: CreateApiToken, at_ms: int) -> Result:
+    """Record a token under a name that is not in use. In a full table, it replaces the one that expired first."""
     token = update.token
     if any(known.name.casefold() == token.name.casefold() for known in config.api_tokens):
         return object_exists("token", token.name)
+    note = ""
     if len(config.api_tokens) >= API_TOKENS_MAX:
-        return limit_reached("API tokens", API_TOKENS_MAX)
+        oldest = min(config.api_tokens, key=lambda known: known.expires_ms)
+        # The new expiry comes from the clocks of several nodes, and so limits a proposer's clock that is far ahead.
+        if config.level < FORGETTING_LEVEL or oldest.expires_ms >= min(at_ms, token.expires_ms):
+            return limit_reached("API tokens", API_TOKENS_MAX)
+        config = _without(config, oldest)
+        note = f" The expired token {oldest.name} was removed."
     rights = token.role
     if update.groups:
         config = replace(config, token_groups={**config.token_groups, token.name: update.groups})
         rights += " " + ", ".join(config.groups[key].name for key in update.groups if key in config.groups)
-    return _accepted(config, (*config.api_tokens, token), f"API token {token.name} ({rights}) was created.")
+    config = replace(config, api_tokens=(*config.api_tokens, token))
+    return _accepted(config, f"API token {token.name} ({rights}) was created.{note}")
 
 
 def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
@@ -39,11 +47,15 @@ def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
             "There is no API token {token!r}; check the list of tokens.",
             token=update.name,
         )
-    kept = tuple(token for token in config.api_tokens if token is not revoked)
-    groups = {name: keys for name, keys in config.token_groups.items() if name != revoked.name}
-    return _accepted(replace(config, token_groups=groups), kept, f"API token {revoked.name} was revoked.")
+    return _accepted(_without(config, revoked), f"API token {revoked.name} was revoked.")
 
 
-def _accepted(config: Config, tokens: tuple[ApiToken, ...], message: str) -> Accepted:
+def _without(config: Config, removed: ApiToken) -> Config:
+    kept = tuple(token for token in config.api_tokens if token is not removed)
+    groups = {name: keys for name, keys in config.token_groups.items() if name != removed.name}
+    return replace(config, api_tokens=kept, token_groups=groups)
+
+
+def _accepted(config: Config, message: str) -> Accepted:
     events = event_records("cluster.api-token", message, kind="cluster", subject=config.name)
-    return Accepted(config=replace(config, api_tokens=tokens), records=events)
+    return Accepted(config=config, records=events)

@@ -3,6 +3,9 @@
 A certificate is identified by its key, which is kept on renewal. Certificates issued by earlier releases or without
 quorum were never recorded, so all certificates of a name can also be revoked at once. After that, only certificates
 recorded later are valid for the name.
+
+From functional level 4 on, a full table forgets revoked and expired records. From then on only recorded certificates
+are valid, so a forgotten one stays invalid whatever the clocks show.
 """
 
 from __future__ import annotations
@@ -14,33 +17,60 @@ from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
 from clussvc.model.config import Certificate, Config
 from clussvc.model.messages import Suggestion
-from clussvc.model.reports import Severity, bad_argument, limit_reached
+from clussvc.model.reports import Report, Severity, bad_argument, limit_reached
 
 CERTIFICATES_MAX: Final = 2_000
 """The maximum number of certificates. The same number of revoked names may be stored in addition."""
+FORGETTING_LEVEL: Final = 4
 
 
 def is_revoked(config: Config, name: str, key: str) -> bool:
     """Return whether the certificate with that name and key is revoked."""
     own = {each.key: each.revoked for each in config.certificates if each.name.casefold() == name.casefold()}
-    return own.get(key, "" in own or config.key_exchanges > 0)
+    return own.get(key, "" in own or _requires_record(config))
 
 
-def record_certificate(config: Config, update: RecordCertificate) -> Result:
+def _requires_record(config: Config) -> bool:
+    return config.key_exchanges > 0 or config.certificates_forgotten
+
+
+def record_certificate(config: Config, update: RecordCertificate, at_ms: int) -> Result:
     """Record a certificate, unless its key is already recorded, and its latest expiry time."""
-    if not update.key:
+    if not update.key or (update.existing and is_revoked(config, update.name, update.key)):
         return Accepted(config=config)
     if config.level >= 2 and update.expires_ms > config.certificate_expiry_ms.get(update.key, 0):
         expiry_ms = {**config.certificate_expiry_ms, update.key: update.expires_ms}
         config = replace(config, certificate_expiry_ms=dict(sorted(expiry_ms.items())))
     if any(each.key == update.key for each in config.certificates):
         return Accepted(config=config)
-    if len(config.certificates) >= CERTIFICATES_MAX:
-        return limit_reached("certificates", CERTIFICATES_MAX)
+    kept = _with_room(config, config.certificates, _expired(config, at_ms))
+    if len(kept) >= CERTIFICATES_MAX:
+        return _table_full(config)
     new = Certificate(name=update.name, key=update.key, role=update.role)
-    return _accepted(
-        config, (*config.certificates, new), f"Certificate {new.key} was issued to {new.name} ({new.role})."
-    )
+    message = f"Certificate {new.key} was issued to {new.name} ({new.role})."
+    return _accepted(config, (*kept, new), message)
+
+
+def _expired(config: Config, at_ms: int) -> list[Certificate]:
+    """Return the expired certificates that are not revoked, in the order of their expiry."""
+    expiry_ms = config.certificate_expiry_ms
+    expired = [known for known in config.certificates if not known.revoked and expiry_ms.get(known.key, at_ms) < at_ms]
+    return sorted(expired, key=lambda known: expiry_ms[known.key])
+
+
+def _with_room(config: Config, table: tuple[Certificate, ...], expired: list[Certificate]) -> tuple[Certificate, ...]:
+    """Make room for one record if possible. Expired ones go last, because the proposer's clock may be wrong."""
+    excess = len(table) + 1 - CERTIFICATES_MAX
+    if excess <= 0 or config.level < FORGETTING_LEVEL:
+        return table
+    revoked = [known for known in table if known.revoked]
+    forgotten = set((revoked + expired)[:excess])
+    return tuple(known for known in table if known not in forgotten)
+
+
+def _table_full(config: Config) -> Report:
+    what = "certificates" if config.level < FORGETTING_LEVEL else "certificates that are neither revoked nor expired"
+    return limit_reached(what, CERTIFICATES_MAX)
 
 
 def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
@@ -57,6 +87,7 @@ def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
         )
     after = tuple(replace(each, revoked=True) if each in selected else each for each in config.certificates)
     if not update.key and all(each.key for each in own):
+        after = _with_room(config, after, expired=[])
         after += (Certificate(name=update.name, key="", revoked=True),)
     if len(after) > 2 * CERTIFICATES_MAX:
         return limit_reached("certificates", 2 * CERTIFICATES_MAX)
@@ -85,4 +116,17 @@ def record_audit(config: Config, update: RecordAudit) -> Result:
 
 def _accepted(config: Config, after: tuple[Certificate, ...], message: str) -> Accepted:
     events = event_records("cluster.certificate", message, kind="cluster", subject=config.name)
+    remaining = {(known.name, known.key) for known in after}
+    forgotten = {known.key for known in config.certificates if (known.name, known.key) not in remaining}
+    if forgotten and not _requires_record(config):
+        warning = (
+            "The list of certificates is full, so revoked and expired ones are dropped from it. "
+            "Certificates that are not listed are no longer valid."
+        )
+        events += event_records(
+            "cluster.certificate", warning, kind="cluster", subject=config.name, severity=Severity.WARNING
+        )
+    if forgotten:
+        expiry_ms = {key: end_ms for key, end_ms in config.certificate_expiry_ms.items() if key not in forgotten}
+        config = replace(config, certificate_expiry_ms=expiry_ms, certificates_forgotten=True)
     return Accepted(config=replace(config, certificates=after), records=events)

@@ -163,3 +163,27 @@ def test_messages_and_the_last_output_show_no_part_of_a_secret(logs, tmp_path, s
 
     assert ["got ***", "got ***."] == texts(tmp_path)
     assert "***." == logs.log_of("app").last_output(9)
+
+
+def test_a_closed_resource_is_released_once_no_process_has_its_spool(logs, tmp_path):
+    log = logs.log_of("app")
+    with open(logs.open_output("app"), "wb", buffering=0) as output:
+        logs.close("app")
+        logs.collect([])
+        output.write(b"last words")
+
+    logs.collect([])
+
+    assert ["last words"] == texts(tmp_path)
+    assert not list(logs.spool_directory.iterdir())
+    assert logs.log_of("app") is not log
+
+
+def test_a_reopened_resource_keeps_its_log(logs):
+    log = logs.log_of("app")
+    logs.close("app")
+    logs.open("app")
+
+    logs.collect([])
+
+    assert logs.log_of("app") is log
