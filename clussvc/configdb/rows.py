@@ -29,7 +29,7 @@ from clussvc.model.config import (
     Resource,
 )
 from clussvc.model.quorum import Quorum
-from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueChange
+from clussvc.model.records import NOBODY, Author, HistoryEntry, Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.tags import find_tag
@@ -257,12 +257,3 @@ def detail_row(entry: HistoryEntry) -> Row | None:
         "changes": codec.to_plain(record.changes),
         "number": record.number,
     }
-
-
-def make_event(row: Row) -> HistoryEntry:
-    """Build an event from its row, with its details if it has any."""
-    record = Record(**_columns(row, _RECORD))
-    if row["changes"] is not None:
-        changes = codec.from_plain(tuple[ValueChange, ...], row["changes"])
-        record = replace(record, author=Author(**_columns(row, _AUTHOR)), changes=changes, number=row["number"])
-    return HistoryEntry(cursor=row["cursor"], at_ms=row["at_ms"], record=record)

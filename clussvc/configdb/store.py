@@ -13,7 +13,8 @@ configuration that the cluster did not have.
 Each save is one transaction. Saving and reading events each have their own connection and lock. Any method may be
 called from any thread, and readers never wait for a save.
 
-History retention is by count: the newest EVENTS_MAX events are kept.
+History retention is by count: the newest EVENTS_MAX events are kept. Older events about outages move to
+:mod:`clussvc.configdb.outage_history`.
 """
 
 from __future__ import annotations
@@ -29,8 +30,6 @@ from pathlib import Path
 from typing import Any, Final
 
 from sqlalchemy import (
-    Column,
-    ColumnElement,
     Connection,
     Engine,
     Table,
@@ -40,7 +39,6 @@ from sqlalchemy import (
     event,
     func,
     insert,
-    or_,
     select,
     update,
 )
@@ -51,6 +49,8 @@ from sqlalchemy.pool import NullPool
 from clussvc import codec
 from clussvc.configdb import tables
 from clussvc.configdb.bulk import inserting, updating
+from clussvc.configdb.event_queries import read_events
+from clussvc.configdb.outage_history import OBJECT_EVENTS_MAX, OutageHistory, fill_gap
 from clussvc.configdb.rows import (
     SECTIONS,
     Row,
@@ -61,22 +61,19 @@ from clussvc.configdb.rows import (
     later_cell,
     later_row,
     make_config,
-    make_event,
     with_later,
 )
 from clussvc.global_update.format_versions import later_values
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.outages.retention import STATE
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 from clussvc.model.voting.witness import Witness
 
 EVENTS_MAX: Final = 100_000
 """The number of events kept. The oldest are deleted in steps of one hundredth of this number."""
-HISTORY_LIMIT_MAX: Final = 1_000
-"""The maximum number of events that one call of ``history`` returns."""
 BUSY_MS: Final = 5_000
 """How long to wait for another process that uses the file, such as a backup."""
-_CURSOR_MAX: Final = 2**63 - 1
 
 _MAGIC: Final = b"SQLite format 3\x00"
 _NO_SPACE = sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE, sqlite3.SQLITE_IOERR_WRITE
@@ -117,7 +114,7 @@ class DatabaseFull(ClusterError):
 class SqliteConfigStore:
     """A ConfigStore in one SQLite file, which is created if it does not exist."""
 
-    def __init__(self, path: Path, *, events_max: int = EVENTS_MAX) -> None:
+    def __init__(self, path: Path, *, events_max: int = EVENTS_MAX, object_events_max: int = OBJECT_EVENTS_MAX) -> None:
         """Open the file, and create the tables that it lacks.
 
         Raises ClusterError: ``database-damaged`` if the file is unreadable or not a clussvc database,
@@ -127,6 +124,8 @@ class SqliteConfigStore:
         assert events_max >= 100, events_max
         self._path = path
         self._events_max = events_max
+        self._object_events_max = object_events_max
+        self._outages: OutageHistory | None = None
         self._write_lock = threading.Lock()
         self._read_lock = threading.Lock()
         self._cache: dict[str, _SectionCache] | None = None
@@ -145,6 +144,8 @@ class SqliteConfigStore:
                 with self._writer.begin():
                     for table in tables.LATER_TABLES:
                         table.create(self._writer, checkfirst=True)
+                    for table_index in tables.LATER_INDEXES:
+                        table_index.create(self._writer, checkfirst=True)
                 self._reader = self._engine.connect()
                 self._index, self._last_cursor, self._event_count = self._read_marks(self._reader)
         except BaseException:
@@ -173,6 +174,7 @@ class SqliteConfigStore:
             if mark["digest"] != _digest(head, cached):
                 raise self._damaged("the stored configuration does not match its digest")
             self._cache, self._head, self._index = cached, head, mark["log_index"]
+            self._outages = None
             return self._index, config
 
     def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
@@ -189,8 +191,10 @@ class SqliteConfigStore:
             cached = {each.section.table.name: each.after for each in changes}
             before = self._head if self._cache is not None else None
             head = _head_of(config, cluster_row(config), before)
-            fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
-            details = list(filter(None, (detail_row(entry) for entry in entries if entry.cursor > self._last_cursor)))
+            unsaved = [entry for entry in entries if entry.cursor > self._last_cursor]
+            fresh = [entry for entry in unsaved if entry.record.name != STATE]
+            if self._cache is None:
+                self._outages = None
             self._cache = None  # The stored state is unknown if the transaction fails.
             opens_witness = config.witness_open and config.witness != self._flushed_witness
             with _flushing(connection) if opens_witness else nullcontext(), connection.begin():
@@ -205,33 +209,36 @@ class SqliteConfigStore:
                     _write_later(connection, tables.cluster.name, {"": head.later})
                 mark = {"id": 1, "log_index": index, "digest": _digest(head, cached)}
                 connection.execute(_REPLACE_MARK, mark)
-                inserting(tables.events, known=True).run(connection, fresh)
-                inserting(tables.event_details, known=True).run(connection, details)
-                dropped = self._drop_old_events(connection, len(fresh))
+                dropped = 0
+                if fresh:
+                    inserting(tables.events, known=True).run(connection, [*map(event_row, fresh)])
+                    inserting(tables.event_details, known=True).run(connection, [*filter(None, map(detail_row, fresh))])
+                    self._outages = self._outages or OutageHistory(connection, self._object_events_max)
+                    self._outages.add(entry for entry in unsaved if entry.record.name == STATE)
+                    self._outages.record_states(index, config, fresh)
+                    dropped = self._drop_old_events(connection, self._outages, config, len(fresh))
             self._cache, self._head, self._index = cached, head, index
             self._flushed_witness = config.witness if opens_witness else self._flushed_witness
             self._event_count += len(fresh) - dropped
-            self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
+            self._last_cursor = max([self._last_cursor, *(entry.cursor for entry in fresh)])
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         """Return up to ``limit`` events (clamped to 1..1000) with a cursor greater than ``after``, oldest first.
 
+        A ``Retained`` filter includes the outage history, and allows a larger limit.
         Raises ClusterError(``database-damaged``, ``database-unusable``).
         """
-        cursor = tables.events.c.cursor
-        details = [column for column in tables.event_details.c if column.name != cursor.name]
-        query = (
-            select(tables.events, *details)
-            .outerjoin(tables.event_details, tables.event_details.c.cursor == cursor)
-            .where(cursor > max(-1, min(after, _CURSOR_MAX)), *_conditions(only))
-            .order_by(cursor.desc() if only.newest else cursor)
-            .limit(max(1, min(limit, HISTORY_LIMIT_MAX)))
-        )
         with self._read_lock, self._translated_errors("read"):
             connection = self._open(self._reader)
             with connection.begin():
-                found = [make_event(_plain(row)) for row in connection.execute(query).mappings()]
-        return found[::-1] if only.newest else found
+                return read_events(connection, after, limit, only)
+
+    def fill_gap(self, gap: HistoryEntry, entries: Sequence[HistoryEntry]) -> None:
+        """Replace a gap in the outage history by another node's entries. Raises ClusterError as ``save`` does."""
+        with self._write_lock, self._translated_errors("written", reading=False):
+            connection = self._open(self._writer)
+            with connection.begin():
+                fill_gap(connection, gap, entries)
 
     def last_cursor(self) -> int:
         """Return the cursor of the newest event, or 0 if there is none."""
@@ -287,21 +294,19 @@ class SqliteConfigStore:
 
     # --- Writing ------------------------------------------------------------------------------------------------------
 
-    def _drop_old_events(self, connection: Connection, added: int) -> int:
+    def _drop_old_events(self, connection: Connection, outages: OutageHistory, config: Config, added: int) -> int:
         """Delete the oldest events in steps, so that most saves skip this. Returns the number deleted."""
         if self._event_count + added <= self._events_max:
             return 0
         keep = self._events_max - self._events_max // 100
-        newest_dropped = (
-            select(tables.events.c.cursor)
-            .order_by(tables.events.c.cursor.desc())
-            .offset(keep)
-            .limit(1)
-            .scalar_subquery()
-        )
+        cursors = select(tables.events.c.cursor).order_by(tables.events.c.cursor.desc())
+        newest_dropped = connection.execute(cursors.offset(keep).limit(1)).scalar() or 0
+        outages.retain(newest_dropped)
         oldest_retained = select(func.min(tables.events.c.cursor)).scalar_subquery()
         dropped = connection.execute(delete(tables.events).where(tables.events.c.cursor <= newest_dropped)).rowcount
         connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_retained))
+        outages.mark_boundary()
+        outages.trim(config)
         return dropped
 
     # --- Errors -------------------------------------------------------------------------------------------------------
@@ -397,33 +402,6 @@ def _flushing(connection: Connection) -> Iterator[None]:
     finally:
         if not database.in_transaction:
             database.execute("PRAGMA synchronous = NORMAL").close()
-
-
-def _conditions(only: Selection) -> Iterator[ColumnElement[bool]]:
-    """Yield the SQL conditions equivalent to :meth:`Selection.matches`."""
-    events, details = tables.events.c, tables.event_details.c
-
-    def is_one_of(wanted: str, *columns: Column[Any]) -> ColumnElement[bool]:
-        return or_(*(func.folded(column) == wanted.casefold() for column in columns))
-
-    if only.since_ms:
-        yield events.at_ms >= min(only.since_ms, _CURSOR_MAX)
-    if only.until_ms:
-        yield events.at_ms <= min(only.until_ms, _CURSOR_MAX)
-    if only.before:
-        yield events.cursor < min(only.before, _CURSOR_MAX)
-    if only.numbered:
-        yield details.number > 0
-    if only.objects:
-        yield events.object.in_(only.objects[:30_000])
-    if only.names:
-        yield events.name.in_(only.names[:1_000])
-    if only.object:
-        yield or_(is_one_of(only.object, events.object, events.node), events.object.in_(only.members[:2_000]))
-    if only.who:
-        yield is_one_of(only.who, details.who)
-    if only.kind:
-        yield is_one_of(only.kind, events.kind, events.name)
 
 
 def _folded(text: str | None) -> str | None:

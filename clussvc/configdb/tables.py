@@ -25,6 +25,7 @@ from sqlalchemy import (
     Column,
     Dialect,
     ForeignKey,
+    Index,
     Integer,
     MetaData,
     Table,
@@ -382,5 +383,22 @@ event_details = Table(
 )
 """The author, reason and changed values of the events that have them."""
 
-LATER_TABLES: Final = (later_fields, checkpoints, event_details)
+outage_events = Table(
+    "outage_events",
+    metadata,
+    *(Column(column.name, column.type, primary_key=column.name in ("cursor", "name", "object")) for column in events.c),
+    *(Column(column.name, column.type) for column in event_details.c if column.name != "cursor"),
+)
+"""The outage history: see :mod:`clussvc.configdb.outage_history`."""
+
+LATER_INDEXES: Final = (
+    Index("events_by_name", events.c.name),
+    Index("events_by_object", events.c.object),
+    Index("events_by_object_name", events.c.object, events.c.name),
+    Index("outage_events_by_name", outage_events.c.name, outage_events.c.cursor),
+    Index("outage_events_by_object_name", outage_events.c.object, outage_events.c.name, outage_events.c.cursor),
+)
+"""Created when a database is opened. SQLite maintains them under earlier releases too."""
+
+LATER_TABLES: Final = (later_fields, checkpoints, event_details, outage_events)
 """The tables added since release 0.1.0. They are created when a database is opened, and keep its revision."""

@@ -131,6 +131,7 @@ from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.data_dir_watch import DataDirWatch
 from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
+from clussvc.service.workers.gap_filler import GAP_TOPIC, GapFiller
 from clussvc.service.workers.health_probe import HealthProber, count_processes, others_can_write
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.operations import OperationWorker
@@ -181,7 +182,7 @@ class ClusterService(Runtime):
         self._clock = SystemClock()
         self._started_ms = self._clock.now_ms()
         inbox = Inbox()
-        store = SqliteConfigStore(file.database)
+        store = self._database = SqliteConfigStore(file.database)
         stored = store.load()
         self._rollback = RollbackDetector(file)
         self._peer_progress, self._highest_known = PeerProgress(), max(bootstrap.members)
@@ -553,6 +554,7 @@ class ClusterService(Runtime):
         of_quorum = QuorumQueries(
             self._backend, file, self._witness_writer, lambda: self._round_trips.medians_ms(self._clock.now_ms())
         )
+        self._gap_filler = GapFiller(self._backend, self._database.fill_gap)
         self._queries = NodeQueries(
             self._backend,
             file,
@@ -566,6 +568,7 @@ class ClusterService(Runtime):
                 "samples": self._sampler.answer,
                 SELF_FENCING_TOPIC: self._self_fencing.answer,
                 PERMIT_TOPIC: self._permits.answer,
+                GAP_TOPIC: self._gap_filler.answer,
                 PATCH_TOPIC: self._answer_patch,
             },
             self._readiness.check_now,
@@ -646,6 +649,7 @@ class ClusterService(Runtime):
             log.warning("service.shortcoming", because=shortcoming)
         self._logs.start()
         self._data_dir_watch.start()
+        self._gap_filler.start()
         self._sampler.start()
         self._admin.start()
         self._agents.start()
@@ -722,6 +726,7 @@ class ClusterService(Runtime):
 
     def _close(self) -> None:
         self._data_dir_watch.stop()
+        self._gap_filler.stop()
         self._sampler.stop()
         self._operations.stop()
         self._patch_scheduler.stop()
@@ -962,6 +967,8 @@ class ClusterService(Runtime):
 
     def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
         super()._handle_applied(event)
+        if isinstance(event, ConfigInstalled) or any(record.name == "node.up" for record in event.records):
+            self._gap_filler.wake()
         update = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
         self._console.sessions.on_config(event.config, update)
         if isinstance(update, AddJoinToken) and self._view.phase is NodePhase.MEMBER:

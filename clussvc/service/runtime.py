@@ -34,6 +34,7 @@ from clussvc.core.events import (
     coalesce_reports,
 )
 from clussvc.core.node import NodeCore
+from clussvc.diagnostics.history.states import recorded_states
 from clussvc.global_update.updates import Proposal, Update
 from clussvc.linux.clock import SLOWEST_RATE, steady_ms
 from clussvc.linux.process.pauses import PauseMeter
@@ -43,6 +44,7 @@ from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.outages.retention import Retained
 from clussvc.model.records import (
     EVERYTHING,
     GAP,
@@ -500,6 +502,7 @@ class Runtime:
                     cursor=(event.index + 1) * RECORDS_PER_ENTRY_MAX - 1, at_ms=self._clock.wall_ms(), record=gap
                 )
             ]
+            entries += recorded_states(event.config, event.config.groups.values(), entries[0].cursor, entries[0].at_ms)
         self._writer.add(event.index, event.config, entries)
 
     def _stop(self, action: StopService) -> None:
@@ -608,6 +611,8 @@ class Runtime:
         if not found and wait_ms > 0:
             self._writer.wait(after=after, wait_ms=wait_ms)
             found = self._store.history(after=after, limit=limit, only=only)
+        if not found or (isinstance(only, Retained) and not only.is_quoted):
+            return found
         self.secrets.learn_from_history()
         return [*map(self.secrets.entry, found)]
 

@@ -37,6 +37,7 @@ from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Listed, Message
+from clussvc.model.outages.retention import Retained
 from clussvc.model.problems import Level, Problem
 from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
@@ -135,7 +136,7 @@ class InsightHandler(Handler):
 
     def _last_move_ms(self, name: str) -> int | None:
         """Return the downtime of the group's last move that was planned and went well, if the history has one."""
-        for outage in reversed(self._evidence.group_history(self.group(name))[1].outages):
+        for outage in reversed(self._evidence.recent_outages(self.group(name))):
             moved = any(each.record.name == "group.moved" for each in outage.steps)
             if moved and outage.planned and outage.ended_ms is not None:
                 return outage.ended_ms - outage.began_ms
@@ -221,9 +222,10 @@ class InsightHandler(Handler):
         return [part for instance in instances for part in evidence.explain_group(instance, at_ms)]
 
     def _last(self, only: Selection) -> list[str]:
-        found = self._evidence.newest(only, 1)[-SHOWN_MAX:]
+        found = self.access.history(after=0, limit=SHOWN_MAX, only=replace(only, newest=True))
         return [f"{format_time(each.at_ms)}: {each.record.message}" for each in found] or [
-            "There are no events up to that time."
+            "There are no events up to that time.",
+            *self._evidence.describe_reach(),
         ]
 
     def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> Sections:
@@ -250,7 +252,7 @@ class InsightHandler(Handler):
         requests = sorted([*requests, *transient], key=lambda each: each.cursor)
         requested = [operations.describe_operation(each) for each in reversed(requests) if each.record.author.who]
         return [
-            ("", changes or ["The event history records no matching changes."]),
+            ("", changes or ["The event history records no matching changes.", *self._evidence.describe_reach()]),
             ("Operations, newest first:", requested[:SHOWN_MAX]),
         ]
 
@@ -306,7 +308,9 @@ class InsightHandler(Handler):
     @answers(api.insight.diagnose)
     def diagnose(self, since_ms: int = 0) -> list[FindingRow]:
         since_ms = since_ms or wall_ms() - 7 * DAY_MS
-        history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
+        # Each kind of event has its own limit, so that a frequent one hides no other.
+        kinds = (Retained(names=(name,), since_ms=since_ms) for name in patterns.KNOWN_PATTERNS)
+        history = sorted((entry for only in kinds for entry in self._evidence.newest(only)), key=lambda e: e.cursor)
         lines = (line for log in self._evidence.logs(since_ms, wall_ms()).values() for line in log)
         problems, view = list(patterns.diagnose(history, lines)), self.access.view()
         if view.network_fault and not view.holds_quorum:

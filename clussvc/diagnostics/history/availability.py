@@ -12,14 +12,16 @@ from itertools import pairwise
 from typing import Final
 
 from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks
+from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId
+from clussvc.model.outages.retention import STATE, TRIMMED
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.alternatives import is_idle
 
-_RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed")
-EVENTS: Final = (*REPLAYED, *_RENAMES, GAP, FARM_HEALTH, "group.instance_added")
+RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed", "node.renamed", "cluster.renamed")
+EVENTS: Final = (*REPLAYED, *RENAMES, GAP, STATE, TRIMMED, FARM_HEALTH, "group.instance_added")
 """The events that the calculation needs."""
 
 Span = tuple[int, int]
@@ -110,7 +112,7 @@ def _segments(entries: Sequence[HistoryEntry], known: Span) -> Iterator[_Segment
         part, is_last = entries[start + 1 : end], end == len(entries)
         began_ms = known[0] if start < 0 else entries[start].at_ms
         ended_ms = known[1] if is_last else part[-1].at_ms if part else began_ms
-        yield _Segment(EventIndex(part), began_ms, ended_ms, is_last)
+        yield _Segment(EventIndex(part, began_ms), began_ms, ended_ms, is_last)
 
 
 def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times:
@@ -120,6 +122,7 @@ def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times
         history = index.history(group.name, [each.name for each in resources], client_networks(config, resources))
         own = index.events_of("group", index.names("group", [group.name]))
         created = [each.at_ms for each in own if each.record.name in ("group.created", "group.instance_added")]
+        created += [history.initial.at_ms] if history.initial and is_settled(history.initial.record) else []
         if first := [*created, *history.switched_ms[:1]]:
             times.covered.append((min(first), end_ms))
             switched = [*history.switched_ms, end_ms]

@@ -11,6 +11,7 @@ from typing import Final
 from clussvc.compat import events
 from clussvc.diagnostics.history import availability
 from clussvc.diagnostics.history.losses import SLACK_MS
+from clussvc.diagnostics.history.operations import MAINTENANCE_EVENTS
 from clussvc.diagnostics.history.outages import EventIndex, Outage
 from clussvc.diagnostics.history.timeline import group_outages, node_outages
 from clussvc.model.config import Config, Node
@@ -22,6 +23,8 @@ from clussvc.model.records import HistoryEntry
 _STALL: Final = "node.stalled"
 _SUSPENSIONS: Final = ("group.resumed", "group.terminated")
 EVENTS: Final = (*availability.EVENTS, _STALL, *_SUSPENSIONS)
+RETAINED_EVENTS: Final = (*EVENTS, *MAINTENANCE_EVENTS, "node.evicted", "node.fenced", "group.failed")
+"""The events that the outage history keeps."""
 
 INCIDENTS_MAX: Final = 1_000
 """How many incidents of one node are listed."""
@@ -30,10 +33,10 @@ GROUPS_MAX: Final = 10
 
 
 def node_incidents(
-    config: Config, entries: Sequence[HistoryEntry], since_ms: int, until_ms: int
+    config: Config, entries: Sequence[HistoryEntry], since_ms: int, until_ms: int, began_ms: int | None = None
 ) -> list[NodeIncidents]:
     """Return the incidents of every node that overlap the period."""
-    index = EventIndex([entry for entry in entries if entry.record.name not in (_STALL, *_SUSPENSIONS)])
+    index = EventIndex([entry for entry in entries if entry.record.name not in (_STALL, *_SUSPENSIONS)], began_ms)
     failovers = _failovers(config, index)
     rows = []
     for node in config.nodes.values():

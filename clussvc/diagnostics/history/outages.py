@@ -12,12 +12,13 @@ from bisect import bisect
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final
 
 from clussvc.compat.events import (
     delay_of,
     former_names,
+    former_owner,
     is_link_loss,
     is_move_after_network_failure,
     is_noticed_at_once,
@@ -27,12 +28,14 @@ from clussvc.compat.events import (
     silences_in,
     undone_change,
 )
+from clussvc.diagnostics.history import states
 from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
 from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
-from clussvc.model.records import HistoryEntry, Record
+from clussvc.model.outages.retention import STATE, TRIMMED
+from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.reports import Severity
 
 _PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
@@ -48,6 +51,9 @@ REPLAYED: Final = (
     *(*_START_REQUESTS, *_STATES),
 )
 """The events that decide when a group was down."""
+_STATE_EVIDENCE: Final = frozenset((*REPLAYED, STATE, "group.instance_added"))
+_LOOKAHEAD: Final = 1_000
+"""How many of a group's events are read to infer a state that was not recorded."""
 
 _DELETION_MS: Final = 60_000
 """A resource that is deleted this shortly before its group counts as deleted with it."""
@@ -74,6 +80,8 @@ class Outage:
     """When the group stopped running, or 0 while it has not, if clients may have reached it until then."""
     restarted_ms: int | None = None
     """When the group last came online without quorum."""
+    is_cut: bool = False
+    """Whether a gap in the history hides its end. It then counts up to its last known step."""
 
     @property
     def cause(self) -> Record:
@@ -133,10 +141,13 @@ class GroupHistory:
         entries: Sequence[HistoryEntry],
         onsets: Mapping[int, Onset] | None = None,
         networks: Mapping[str, Collection[str]] | None = None,
+        *,
+        period: tuple[int | None, int] = (None, 0),
     ) -> None:
         """``networks`` has the group's address resources by client network. All names must include the former ones.
 
-        ``onsets`` are computed if they are not given.
+        ``onsets`` are computed if they are not given. ``period`` has the time at which the history begins, if the
+        group may be older, and the time at which the replay stops, or 0.
         """
         self.owner = ""
         self.online: set[str] = set()
@@ -152,6 +163,8 @@ class GroupHistory:
         self._resources = resources
         self._stopped: dict[str, bool] = {}
         """The resources that were requested to go offline, and whether a later report shows them online."""
+        self._unconfirmed: set[str] = set()
+        """The resources that were online at such a request, and of which the owner has reported nothing since."""
         self._entries = entries
         self._networks = networks or {}
         self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
@@ -160,9 +173,33 @@ class GroupHistory:
         """The latest deletion of resources that were in service, followed by that of the group."""
         self._onsets = find_onsets(entries) if onsets is None else onsets
         self._losses = [each for each in entries if each.record.name in LOSSES and each.cursor in self._onsets]
-        ours = {"group": names, "resource": resources, "cluster": ()}
-        for entry in entries:
+        self.initial: HistoryEntry | None = None
+        """The state from which the replay began."""
+        self._lacks_state = True
+        self._ours = {"group": frozenset(names), "resource": frozenset(resources)}
+        self._replay(*period)
+
+    def _replay(self, began_ms: int | None, until_ms: int) -> None:
+        ours = self._ours
+        end = len(self._entries)
+        while until_ms and end and self._entries[end - 1].at_ms > until_ms:
+            end -= 1
+        if began_ms is not None and began_ms <= (until_ms or began_ms):
+            self._resume(0, began_ms)
+        for position, entry in enumerate(self._entries[:end]):
             record = entry.record
+            if record.name == GAP:
+                self._forget(self._entries[max(0, position - 1)])
+                self._resume(position + 1, entry.at_ms)
+                continue
+            if record.name in (STATE, TRIMMED):
+                if record.name == STATE and self._lacks_state and record.object in ours["group"]:
+                    # A snapshot is dated by its installation, and older events may follow it.
+                    following = (
+                        later for later in islice(self._entries, position, None) if later.cursor > entry.cursor
+                    )
+                    self._restore(replace(entry, at_ms=min(entry.at_ms, next(following, entry).at_ms)))
+                continue
             self._track_networks(entry)
             if (
                 record.object in ours.get(record.kind, ())
@@ -172,6 +209,44 @@ class GroupHistory:
             ):
                 self._apply(entry, record)
                 self._track_service(entry)
+
+    def _resume(self, position: int, at_ms: int) -> None:
+        """Assume the state that the events from this position on imply, if none was recorded there."""
+        entries = takewhile(lambda entry: entry.record.name != GAP, islice(self._entries, position, None))
+        own = (entry for entry in entries if entry.record.object in self._ours.get(entry.record.kind, ()))
+        replayed = (entry for entry in own if entry.record.name in _STATE_EVIDENCE)
+        state = states.initial_state([*islice(replayed, _LOOKAHEAD)], at_ms)
+        if state is not None:
+            self._restore(state)
+
+    def _restore(self, state: HistoryEntry) -> None:
+        """Add what a recorded state knows to what the events so far have shown."""
+        self.initial = self.initial or state
+        self._lacks_state = state.record.because == states.INFERRED
+        self.owner = state.record.node
+        self.online |= states.resources_in(state.record, states.ONLINE, self._resources)
+        if self.open is None:
+            self._mark_down(
+                state, states.resources_in(state.record, states.DOWN, self._resources), Onset(at_least=True)
+            )
+        self._track_service(state)
+        self._apply_network(state, self.open)
+
+    def _forget(self, last: HistoryEntry) -> None:
+        """Drop the state at a gap, in which anything may have happened. ``last`` is the event before it."""
+        outage = self.open
+        if outage is not None:
+            outage.is_cut = True
+            outage.missing.clear()
+        self.owner = ""
+        self.placed = self.last_request = None
+        self.online.clear()
+        self._plan.clear()
+        self._stopped.clear()
+        self._unconfirmed.clear()
+        self._cut_off.clear()
+        self._lacks_state = True
+        self._track_service(last)
 
     @property
     def open(self) -> Outage | None:
@@ -186,6 +261,7 @@ class GroupHistory:
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
         self._track_deletion(entry)
+        self._track_unconfirmed(record)
         if record.name in _STATES and record.object in self._stopped:
             # The owner sent this report before it read the request, or while it was stopping the resource.
             self._stopped[record.object] = record.name == "resource.online"
@@ -236,8 +312,24 @@ class GroupHistory:
         elif outage.cause.name in LOSSES and outage.cause.object == record.node:
             self.online |= set(self.outages.pop().missing_resources)
 
+    def _track_unconfirmed(self, record: Record) -> None:
+        """Count a resource as lost with its owner if its stop was withdrawn before the owner had acted on it."""
+        if record.name == "group.wanted_offline":
+            self._unconfirmed |= self.online
+        elif record.name == "resource.wanted_offline":
+            self._unconfirmed |= self.online & {record.object, *(change.object for change in record.changes)}
+        elif record.name in (*_STATES, "resource.deleted"):
+            self._unconfirmed.discard(record.object)
+        elif record.name in ("group.released", "group.moved"):
+            self._unconfirmed.clear()
+        elif record.name in LOSSES:
+            self.online |= self._unconfirmed - self._stopped.keys()
+            self._unconfirmed.clear()
+
     def _track_requests(self, record: Record) -> None:
         match record.name:
+            case "group.created" | "group.instance_added":
+                self._lacks_state = False
             case "group.wanted_offline":
                 self._stopped = dict.fromkeys(self._resources, False)
             case "resource.wanted_offline":
@@ -354,8 +446,8 @@ class GroupHistory:
         """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == self.owner)
         reason = next((each.because for each in own if is_quorum_loss(each.because)), None)
-        states = [each for each in outage.steps if each.record.name in REPLAYED and each.at_ms < loss.began_ms]
-        if reason is not None and states and states[-1].record.name in _STARTING:
+        steps = [each for each in outage.steps if each.record.name in REPLAYED and each.at_ms < loss.began_ms]
+        if reason is not None and steps and steps[-1].record.name in _STARTING:
             recorded_ms = max(each.at_ms for each in self._entries if each.at_ms < loss.began_ms)
             silent_from_ms = [loss.began_ms - each for each in silences_in(reason).values()]
             if (from_ms := max([recorded_ms, *silent_from_ms])) < loss.began_ms:
@@ -392,7 +484,9 @@ def _is_return(entry: HistoryEntry) -> bool:
 class EventIndex:
     """The events of many objects, indexed so that each group replays only its own."""
 
-    def __init__(self, entries: Sequence[HistoryEntry]) -> None:
+    def __init__(self, entries: Sequence[HistoryEntry], began_ms: int | None = None) -> None:
+        """``began_ms`` is when the history begins, if groups may be older."""
+        self._began_ms = began_ms
         self.onsets = find_onsets(entries)
         self._of: defaultdict[tuple[str, str], list[HistoryEntry]] = defaultdict(list)
         self._former: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
@@ -419,8 +513,13 @@ class EventIndex:
         own = [*self.events_of("group", names), *self.events_of("resource", members)]
         addresses = with_former_names(networks or {}, self.names)
         own += self.events_of("network", addresses)
-        own += [*self.events_of("node", {each.record.node for each in own}), *self.events_of("cluster", [""])]
-        return GroupHistory(names, members, sorted(own, key=lambda each: each.cursor), self.onsets, addresses)
+        nodes = {entry.record.node for entry in own}
+        first_move = next((entry.record for entry in own if entry.record.name == "group.moved"), None)
+        nodes |= {former_owner(first_move)} if first_move else set()
+        # The cluster's events come first, so that a gap precedes the state at the same cursor.
+        entries = [*self.events_of("cluster", [""]), *own, *self.events_of("node", nodes)]
+        entries.sort(key=lambda entry: entry.cursor)
+        return GroupHistory(names, members, entries, self.onsets, addresses, period=(self._began_ms, 0))
 
     def farm_outages(self, config: Config, group: Group) -> list[Outage]:
         """Return the periods in which no instance of a parallel group accepted clients, if it is a farm."""

@@ -128,6 +128,8 @@ def _describe_downtime(group: str, outage: Outage, now_ms: int) -> Iterator[str]
         bound = "up to " if outage.unrecorded else "at least " * onset.is_lower_bound
         state = f"{joined(waiting)} {'are' if waiting[1:] else 'is'} not online" if waiting else ""
         yield f"{group} {verb} been down for {bound}{duration} so far; {state or 'its owner is still cut off'}."
+    elif outage.is_cut:
+        yield f"{group} was down for at least {duration}. This node missed the end of the outage."
     elif not last.name.endswith(("online", RECONNECTED)):
         yield f"The outage ended without recovery after {duration}: {last.message}"
     elif outage.doubtful_ms == 0:

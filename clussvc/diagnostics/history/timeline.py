@@ -10,6 +10,7 @@ from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.outages import EventIndex, Outage, client_networks
 from clussvc.diagnostics.history.patterns import PROBLEM_CODES
 from clussvc.model.config import Config, Group
+from clussvc.model.outages.retention import TRIMMED
 from clussvc.model.records import HistoryEntry
 
 ROWS_MAX: Final = 100
@@ -42,17 +43,18 @@ class TimelineRow:
     gaps: list[Downtime]
 
 
-def timeline_rows(config: Config, entries: Sequence[HistoryEntry], since_ms: int) -> list[TimelineRow]:
+def timeline_rows(
+    config: Config, entries: Sequence[HistoryEntry], since_ms: int, began_ms: int | None = None
+) -> list[TimelineRow]:
     """Return the cluster, the nodes and the groups, as far as they have had downtime since then."""
     found = [
         TimelineRow(kind, name, [each for each in gaps if (each.ended_ms or since_ms) >= since_ms])
-        for kind, name, gaps in _all(config, entries)
+        for kind, name, gaps in _all(config, EventIndex(entries, began_ms))
     ]
     return [each for each in found if each.gaps][:ROWS_MAX]
 
 
-def _all(config: Config, entries: Sequence[HistoryEntry]) -> Iterator[tuple[str, str, list[Downtime]]]:
-    index = EventIndex(entries)
+def _all(config: Config, index: EventIndex) -> Iterator[tuple[str, str, list[Downtime]]]:
     yield "cluster", config.name, list(_of_cluster(index))
     for node in config.nodes.values():
         yield "node", node.name, [downtime for _, downtime in node_outages(index, node.name)]
@@ -76,7 +78,9 @@ def group_outages(config: Config, index: EventIndex, group: Group) -> list[Outag
 
 def node_outages(index: EventIndex, name: str) -> Iterator[tuple[Outage, Downtime]]:
     """Yield each loss of a node, with the period until its next admission."""
-    events = [each for each in index.events_of("node", [name]) if each.record.name in LOSSES]
+    own = index.events_of("node", [name])
+    trimmed = max((entry.cursor for entry in own if entry.record.name == TRIMMED), default=0)
+    events = [entry for entry in own if entry.record.name in LOSSES and entry.cursor >= trimmed]
     admitted_ms = 0
     for at, entry in enumerate(events):
         is_admission, onset = entry.record.name == "node.up", index.onsets.get(entry.cursor)

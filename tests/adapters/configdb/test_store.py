@@ -208,7 +208,7 @@ def test_only_rows_that_changed_are_written(path: Path) -> None:
         recent={**recent, RequestId("new"): None},
     )
     with opened(path) as store:
-        store.save(30, config, [])
+        store.save(30, config, [entry(30_000)])
         with statements() as seen:
             store.save(31, after, [entry(31_000)])
         assert store.load() == (31, after)

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from clussvc.admin.handlers.support.excerpts import PAGE, Excerpt, ExcerptReader, Scope, merged
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
 from clussvc.autonomy.observation import describe_running, online_instances, serving_since
@@ -15,17 +16,17 @@ from clussvc.diagnostics.history import absences, availability, incidents, opera
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.outages import (
+    FARM_FAILED,
     FARM_HEALTH,
     GroupHistory,
     Outage,
-    client_networks,
     farm_outages,
-    with_former_names,
 )
 from clussvc.diagnostics.history.timeline import TimelineRow, timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.model.config import Group, Node
 from clussvc.model.outages.node import NODE_OUTAGE
+from clussvc.model.outages.retention import STATE, Retained
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines
@@ -35,11 +36,13 @@ if TYPE_CHECKING:
     from clussvc.api.results.history import AvailabilityReport, IncidentReport
 
 PAGES_MAX: Final = 3
-TIMELINE_PAGES_MAX: Final = 10
-AVAILABILITY_PAGES_MAX: Final = 100
-"""Enough for the whole history."""
+FARM_FAILURES_MAX: Final = 20
+SCOPES_MAX: Final = 65
+"""Up to this many groups and instances, availability reads only their own events."""
 UNKNOWN_START_MS: Final = 3_600_000
 """How far back the service logs are read for a loss whose start is not in the history."""
+OWN_CURSOR: Final = 2**62
+"""The first cursor of the events that stand for this node's current outage."""
 NEAR_MS: Final = 60_000
 """A time given to the minute also covers the outages that began within that minute."""
 
@@ -53,6 +56,7 @@ class EvidenceCollector:
     def __init__(self, access: ClusterAccess, now_ms: int) -> None:
         self._access = access
         self._now_ms = now_ms
+        self._reader = ExcerptReader(access, now_ms)
 
     def newest(self, only: Selection, pages: int = PAGES_MAX) -> list[HistoryEntry]:
         """Return the newest matching events, oldest first."""
@@ -67,11 +71,14 @@ class EvidenceCollector:
 
     def names(self, kind: str, present: Iterable[str]) -> tuple[str, ...]:
         """Return the given names together with the objects' former names."""
-        names = set(present)
-        for entry in reversed(self.newest(Selection(names=(f"{kind}.renamed",)), 1)):
-            if entry.record.object in names:
-                names |= {str(each.old) for each in entry.record.changes if each.name == "Name"}
-        return tuple(names)
+        return self._reader.names(kind, present)
+
+    def describe_reach(self) -> list[str]:
+        """Say where the event history begins, unless it reaches back to the creation of the cluster."""
+        oldest = self._access.history(after=0, limit=1)
+        if not oldest or oldest[0].record.name == "cluster.formed":
+            return []
+        return [f"This node's event history begins at {format_time(oldest[0].at_ms)}."]
 
     def logs(self, since_ms: int, until_ms: int, cursors: Collection[int] = ()) -> dict[str, list[LogLine]]:
         """Return the notable service log lines of each node that answers."""
@@ -79,21 +86,21 @@ class EvidenceCollector:
         answers = self._access.inquire(request)
         return {node: list(parse_log_lines(node, result)) for node, result in answers.items() if "silent" not in result}
 
-    def group_history(self, group: Group, at_ms: int = 0) -> tuple[GroupHistory, GroupHistory, list[HistoryEntry]]:
-        """Return the group's history up to that time, the same with some later events, and the group's own events."""
-        config = self._access.config()
-        names = self.names("group", [group.name])
-        resources = self.names("resource", (each.name for each in config.resources_of(group.id)))
-        nodes = (each.name for each in config.nodes.values())
-        networks = with_former_names(client_networks(config, config.resources_of(group.id)), self.names)
-        only = Selection(objects=(*names, *resources, *nodes, *networks, *self.names("cluster", [config.name])))
-        before = self.newest(replace(only, until_ms=at_ms))
-        later = self._access.history(after=before[-1].cursor if before else 0, limit=POLL_EVENTS_MAX, only=only)
-        own = [each for each in before + later if each.record.kind in ("group", "resource")]
-        whole = before + later + (self._own_outage() if len(later) < POLL_EVENTS_MAX else [])
-        onsets = find_onsets(whole)
-        then, since = (GroupHistory(names, resources, each, onsets, networks) for each in (before, whole))
-        return then, since, own
+    def recent_outages(self, group: Group) -> list[Outage]:
+        """Return the outages among the group's newest events."""
+        scope = self._reader.scope(group)
+        return scope.replay(self._reader.search(scope, 0, lambda _: True)).outages
+
+    def _excerpt(self, scope: Scope, at_ms: int) -> Excerpt:
+        """Return the events of the last outage, or of the next from that time on, with all that happened around it."""
+        excerpt = self._reader.search(scope, at_ms, lambda history: bool(at_ms or history.outages))
+        outages = scope.replay(excerpt).outages
+        chosen = [outage for outage in outages if (outage.ended_ms or at_ms) >= at_ms][:1] if at_ms else outages[-1:]
+        details: list[HistoryEntry] = []
+        for outage in chosen:
+            during = Retained(objects=scope.objects, before=0 if outage.missing else outage.steps[-1].cursor)
+            details = self._reader.newest(during, PAGE, after=outage.steps[0].cursor)
+        return replace(excerpt, entries=merged(excerpt.entries, details) + self._own_outage())
 
     def _own_outage(self) -> list[HistoryEntry]:
         """Return an event for this node's outage, if it is in one. The history gets it only when it has ended."""
@@ -109,11 +116,13 @@ class EvidenceCollector:
         for group in online_instances(self._access.config(), view):
             message = f"Group {group.name} runs on {name} without quorum."
             records.append(Record(name=event, message=message, kind="group", object=group.name, node=name))
-        return [HistoryEntry(cursor=cursor, at_ms=began_ms, record=own) for cursor, own in enumerate(records, 2**62)]
+        return [
+            HistoryEntry(cursor=cursor, at_ms=began_ms, record=own) for cursor, own in enumerate(records, OWN_CURSOR)
+        ]
 
     def _node_events(self, until_ms: int) -> list[HistoryEntry]:
         """Return the losses and returns of all nodes up to that time, and some later ones. 0 means now."""
-        only = Selection(names=absences.EVENTS)
+        only = Retained(names=absences.EVENTS)
         known = self.newest(replace(only, until_ms=until_ms))
         known += self._access.history(after=known[-1].cursor if known else 0, limit=POLL_EVENTS_MAX, only=only)
         return known + self._own_outage()
@@ -132,7 +141,7 @@ class EvidenceCollector:
             "group": self.names("group", [group.name, parent.name]),
             "node": (outage.cause.node, *(each.node for each in down)),
         }
-        found = self.newest(Selection(names=operations.MAINTENANCE_EVENTS, until_ms=outage.ended_ms or 0), 1)
+        found = self.newest(Retained(names=operations.MAINTENANCE_EVENTS, until_ms=outage.ended_ms or 0), 1)
         return [e for e in found if e.record.kind == "cluster" or e.record.object in names[e.record.kind]]
 
     def _explain_farm(self, group: Group, at_ms: int) -> list[str]:
@@ -140,7 +149,14 @@ class EvidenceCollector:
         config = self._access.config()
         parts = (group, *config.instances_of(group.id))
         names = self.names("resource", (one.name for each in parts for one in config.resources_of(each.id)))
-        outages = farm_outages(self.newest(Selection(objects=names, names=(FARM_HEALTH, "resource.online"))))
+        health = self._reader.newest(Retained(objects=names, names=(FARM_HEALTH,)))
+        failures = [entry for entry in health if entry.record.because == FARM_FAILED]
+        failures = [entry for entry in failures if not at_ms or entry.at_ms < at_ms + NEAR_MS]
+        starts = Retained(objects=names, names=("resource.online",))
+        for failure in failures[-FARM_FAILURES_MAX:]:
+            health += self._access.history(after=failure.cursor, limit=1, only=starts)
+        first = failures[-FARM_FAILURES_MAX:][0].cursor if failures else 0
+        outages = farm_outages(entry for entry in health if entry.cursor >= first)
         if at_ms:
             outages = [e for e in outages if e.began_ms < at_ms + NEAR_MS and (e.ended_ms or at_ms) >= at_ms][:1]
         return past.describe_farm_outage(group.name, outages[-1], self._now_ms) if outages else []
@@ -168,7 +184,12 @@ class EvidenceCollector:
         return [*([("", farm)] if farm else []), *self._explain_instance(group, at_ms)]
 
     def _explain_instance(self, group: Group, at_ms: int) -> Sections:
-        then, later, own = self.group_history(group, at_ms)
+        scope = self._reader.scope(group)
+        excerpt = self._excerpt(scope, at_ms)
+        later = scope.replay(excerpt)
+        recorded = [entry for entry in excerpt.entries if entry.cursor < OWN_CURSOR]
+        then = scope.replay(replace(excerpt, entries=recorded), at_ms) if at_ms else later
+        own = [entry for entry in recorded if entry.record.kind in ("group", "resource")]
         if isolation := self._explain_isolation(group, later, at_ms):
             return [("", isolation)]
         result, outages = [], later.outages[::-1]
@@ -182,7 +203,10 @@ class EvidenceCollector:
                 outages = [each for each in outages if each.began_ms < at_ms + NEAR_MS]
         if not outages:
             result += [] if at_ms else [f"The event history has no outage of {group.name}."]
-            return [("", result + self._gaps(then.placed.cursor if then.placed else 0))]
+            if at_ms < excerpt.began_ms and self.describe_reach():
+                result.append(f"This node's record of outages begins at {format_time(excerpt.began_ms)}.")
+            result += excerpt.omissions(at_ms)
+            return [("", result + self._gaps(then.placed.cursor if at_ms and then.placed else 0))]
         sentences, steps = self._explain_outage(
             group, outages[0], own, past.suspension_of(outages[0], later.outages, own)
         )
@@ -201,18 +225,24 @@ class EvidenceCollector:
         maintenance = self._maintenance(group, outage)
         sentences += [*missing, *operations.describe_maintenance(group.name, outage, maintenance)]
         if any(each.record.name == "resource.failed" for each in outage.steps):
-            sentences += past.preceding_changes(group.name, outage, self._with_parent_events(group, own))
+            if self._access.history(after=0, limit=1, only=Selection(before=outage.steps[0].cursor + 1)):
+                sentences += past.preceding_changes(group.name, outage, self._with_changes(group, outage, own))
+            else:
+                sentences.append("This node's event history does not have the configuration changes of that time.")
         return sentences, past.outage_steps(outage, [*self.newest(nets, 1), *maintenance], lines)
 
-    def _with_parent_events(self, group: Group, own: Sequence[HistoryEntry]) -> Sequence[HistoryEntry]:
-        """Add the events of an instance's parallel group, under whose names all changes are recorded."""
-        if group.instance_of is None:
-            return own
+    def _with_changes(self, group: Group, outage: Outage, own: Sequence[HistoryEntry]) -> Sequence[HistoryEntry]:
+        """Add the group's other events around an outage. An instance's changes are recorded under its parent."""
         config = self._access.config()
-        names = self.names("group", [config.groups[group.instance_of].name])
-        names += self.names("resource", (resource.name for resource in config.resources_of(group.instance_of)))
-        entries = {entry.cursor: entry for entry in (*own, *self.newest(Selection(objects=names)))}
-        return [entries[cursor] for cursor in sorted(entries)]
+        parts = {group.id, group.instance_of or group.id}
+        names = self.names("group", (config.groups[part].name for part in parts))
+        names += self.names("resource", (resource.name for part in parts for resource in config.resources_of(part)))
+        cursor = outage.steps[0].cursor
+        only = Selection(objects=names, numbered=True)
+        changes = self._access.history(after=0, limit=PAGE, only=replace(only, newest=True, before=cursor))
+        changes += self._access.history(after=cursor, limit=PAGE, only=only)
+        changes += self._access.history(after=0, limit=PAGE, only=Selection(objects=names, newest=True))
+        return merged([entry for entry in own if entry.record.name != STATE], changes)
 
     def _logs_around(self, outage: Outage) -> dict[str, list[LogLine]]:
         unknown = outage.onset.at_least and outage.cause.name in LOSSES
@@ -236,6 +266,10 @@ class EvidenceCollector:
     def explain_node(self, name: str, at_ms: int) -> list[str]:
         """Explain the node's last loss up to that time, and whether it has rejoined."""
         known = self._node_events(at_ms)
+        # The events of a flapping node must not hide those of this one.
+        known = merged(
+            known, self._reader.newest(Retained(objects=(name,), names=absences.EVENTS, until_ms=at_ms), PAGE)
+        )
         onsets = find_onsets(known)
         events = [each for each in known if each.record.object == name and each.record.name in LOSSES]
         # The first admission ends no earlier incarnation.
@@ -244,7 +278,10 @@ class EvidenceCollector:
         loss = next((each for each in reversed(losses) if not at_ms or each.began_ms <= at_ms), None)
         if loss is None:
             first = [f"{format_time(e.at_ms)}: {e.record.message}" for e in events[:1] if not at_ms or e.at_ms <= at_ms]
-            return first or [f"This node's event history has no events of {name} up to that time."]
+            return first or [
+                f"This node's event history has no events of {name} up to that time.",
+                *self.describe_reach(),
+            ]
         back = [each for each in events if each.record.name == "node.up" and each.cursor > loss.steps[0].cursor]
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == name)
         lost_quorum = any(is_quorum_loss(each.because) for each in own)
@@ -288,36 +325,35 @@ class EvidenceCollector:
 
     def timeline(self, since_ms: int) -> list[TimelineRow]:
         """Return the downtimes since then."""
-        entries = self.newest(Selection(names=availability.EVENTS), TIMELINE_PAGES_MAX)
-        return timeline_rows(self._access.config(), entries + self._own_outage(), since_ms)
+        excerpt = self._reader.since(since_ms, Retained(names=availability.EVENTS))
+        return timeline_rows(self._access.config(), excerpt.entries + self._own_outage(), since_ms, excerpt.began_ms)
 
     def incidents(self, since_ms: int, until_ms: int) -> IncidentReport:
         """Return the incidents of all nodes in the part of the period that the history covers."""
-        only = Selection(names=incidents.EVENTS)
-        entries = self.newest(replace(only, until_ms=until_ms), TIMELINE_PAGES_MAX)
-        is_cut = len(entries) == TIMELINE_PAGES_MAX * POLL_EVENTS_MAX
-        oldest = entries if is_cut else self._access.history(after=0, limit=1)
-        first_ms = min(oldest[0].at_ms, until_ms) if oldest else since_ms
-        notes = []
-        if is_cut and first_ms > since_ms:
-            notes.append(f"Only the events since {format_time(first_ms)} were read. Choose an earlier end for more.")
-        # An incident is reported after its end.
-        entries += self._access.history(after=entries[-1].cursor if entries else 0, limit=POLL_EVENTS_MAX, only=only)
+        excerpt = self._reader.since(since_ms, Retained(names=incidents.EVENTS))
+        entries = excerpt.entries
+        first_ms = min(excerpt.began_ms, until_ms)
+        notes = excerpt.omissions(since_ms)
         notes += self._gaps(max((entry.cursor for entry in entries if entry.at_ms < since_ms), default=0))
         if not is_current(self._access.view()):
             notes.append("This node is not a member with quorum, so it lacks the latest events of the others.")
         since_ms = max(since_ms, first_ms)
-        rows = incidents.node_incidents(self._access.config(), entries + self._own_outage(), since_ms, until_ms)
+        rows = incidents.node_incidents(
+            self._access.config(), entries + self._own_outage(), since_ms, until_ms, excerpt.began_ms
+        )
         return {"since_ms": since_ms, "until_ms": until_ms, "nodes": [*map(encoded, rows)], "notes": notes}
 
     def availability(self, groups: Sequence[Group], since_ms: int, until_ms: int) -> AvailabilityReport:
         """Return the availability of these groups in the part of the period that the history covers."""
-        config, only, notes = self._access.config(), Selection(names=availability.EVENTS), []
-        entries = self.newest(only, AVAILABILITY_PAGES_MAX)
-        oldest = (
-            self._access.history(after=0, limit=1) if len(entries) < AVAILABILITY_PAGES_MAX * POLL_EVENTS_MAX else []
-        )
-        first_ms, isolated_ms = next((each.at_ms for each in oldest or entries), self._now_ms), None
+        config = self._access.config()
+        parts = {part.id: part for group in groups for part in (group, *config.instances_of(group.id))}
+        scopes = map(self._reader.scope, parts.values()) if len(parts) <= SCOPES_MAX else ()
+        objects = tuple({name for scope in scopes for name in scope.objects})
+        excerpt = self._reader.since(since_ms, Retained(objects=objects, names=availability.EVENTS, is_quoted=False))
+        entries = excerpt.entries
+        first_ms = excerpt.began_ms
+        notes = excerpt.omissions(since_ms)
+        isolated_ms = None
         serving = serving_since(config, self._access.view(), self._now_ms)
         for own in self._own_outage()[:1]:
             if own.at_ms < until_ms and not is_current(self._access.view()):
@@ -349,7 +385,7 @@ class EvidenceCollector:
         return {"since_ms": since_ms, "until_ms": until_ms, "at_ms": self._now_ms, "groups": shown, "notes": notes}
 
     def _gaps(self, after: int) -> list[str]:
-        gaps = self._access.history(after=after, limit=1, only=Selection(names=(GAP,)))
+        gaps = self._access.history(after=after, limit=1, only=Retained(names=(GAP,)))
         return [
             f"This node missed events before {format_time(each.at_ms)}; another node may have them." for each in gaps
         ]

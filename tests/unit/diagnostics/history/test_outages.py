@@ -174,3 +174,9 @@ def test_outages_count_again_after_the_next_start(start):
     restart = [(300, "resource.offline", "App"), (305, "resource.online", "App")]
     found = figures(history((100, "group.wanted_offline", "WEB"), *start, *restart))
     assert (found.outages, found.unplanned_ms, found.offline_ms) == (1, 5_000, 100_000)
+
+
+@pytest.mark.parametrize(("reports", "outages"), [([], 1), ([(50, "resource.offline", "App")], 0)])
+def test_a_withdrawn_stop_that_the_owner_never_confirmed_does_not_hide_its_loss(reports, outages):
+    requests = [(50, "group.wanted_offline", "WEB"), *reports, (51, "group.wanted_online", "WEB")]
+    assert outages == figures(history(*requests, (60, "node.down", "A"), *BACK)).outages

@@ -1,0 +1,199 @@
+"""Writes and trims the outage history (:mod:`clussvc.model.outages.retention`).
+
+An event moves here when it leaves the event history. The states of all groups are recorded once a month, and that of
+a busy group more often. Old events are deleted only up to such a state, so a replay always has one to start from.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from itertools import takewhile
+from typing import Final
+
+from sqlalchemy import Connection
+
+from clussvc.configdb import tables
+from clussvc.configdb.bulk import inserting
+from clussvc.configdb.event_queries import COLUMNS, FILLED, one_of, read_events
+from clussvc.configdb.rows import detail_row, event_row
+from clussvc.diagnostics.history.availability import RENAMES
+from clussvc.diagnostics.history.incidents import RETAINED_EVENTS
+from clussvc.diagnostics.history.outages import EventIndex
+from clussvc.diagnostics.history.states import FIRST, recorded_states
+from clussvc.model.config import Config
+from clussvc.model.ids import GroupId
+from clussvc.model.outages.retention import BASELINE, READ_MAX, STATE, TRIMMED, Retained
+from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record
+
+RETENTION_MS: Final = 400 * 86_400_000
+BASELINE_INTERVAL_MS: Final = 30 * 86_400_000
+OBJECT_EVENTS_MAX: Final = 20_000
+"""The events kept for each group with its resources, for each other object, and for all deleted groups together."""
+EVENTS_PER_STATE: Final = 200
+
+_START: Final = "history.start"
+"""Keeps the time of the oldest event after that has been deleted."""
+_BOUNDARY: Final = "history.boundary"
+"""The oldest event of the event history. If that is gone, an earlier release has deleted events without moving them."""
+_NEAR: Final = 20 * RECORDS_PER_ENTRY_MAX
+"""An event of a node this close to the move or the start of a group may be its cause."""
+_NO_DETAILS: Final = {"who": "", "place": "", "why": "", "changes": (), "number": 0}
+_RETAINED: Final = frozenset(RETAINED_EVENTS)
+
+
+class OutageHistory:
+    """The writer of the table. Use it inside the store's transactions, and discard it if one fails."""
+
+    def __init__(self, connection: Connection, object_events_max: int) -> None:
+        """The event history must not be empty."""
+        self._connection = connection
+        self._object_events_max = object_events_max
+        self._since_state: Counter[GroupId] = Counter()
+        self._since_trim = object_events_max
+        self._lacks_states = self._take_over()
+        self._months = {entry.at_ms // BASELINE_INTERVAL_MS for entry in self._read(BASELINE)}
+
+    def _take_over(self) -> bool:
+        """Mark where the history begins or resumes, and return whether no recorded state leads up to its events."""
+        oldest = self._oldest_event()
+        boundary = self._read(_BOUNDARY)
+        if boundary and boundary[0].cursor == oldest.cursor:
+            return False
+        if boundary:
+            self._delete("cursor >= ? AND cursor < ?", boundary[0].cursor, oldest.cursor)
+        self.add([_marker(GAP if boundary else _START, oldest.cursor - 1, oldest.at_ms)])
+        self.mark_boundary()
+        return True
+
+    def record_states(self, index: int, config: Config, events: Sequence[HistoryEntry]) -> None:
+        """Record the states that are due after these new events, which have led to this configuration."""
+        cursor = (index + 1) * RECORDS_PER_ENTRY_MAX - 1
+        at_ms = events[-1].at_ms
+        month = at_ms // BASELINE_INTERVAL_MS
+        if self._lacks_states or month not in self._months:
+            self.add([_marker(BASELINE, cursor, at_ms)])
+            self.add(recorded_states(config, config.groups.values(), cursor, at_ms, FIRST * self._lacks_states))
+            self._months.add(month)
+            self._lacks_states = False
+            self._since_state.clear()
+            return
+        groups = (_group_of(config, event.record) for event in events if event.record.name in _RETAINED)
+        counts = Counter(filter(None, groups))
+        self._since_state.update(counts)
+        for group in counts:
+            if self._since_state[group] >= EVENTS_PER_STATE:
+                self.add(recorded_states(config, [config.groups[group]], cursor, at_ms))
+                del self._since_state[group]
+
+    def add(self, entries: Iterable[HistoryEntry]) -> None:
+        """Insert those of the entries that the table lacks."""
+        _insert(self._connection, entries)
+
+    def retain(self, last_cursor: int) -> None:
+        """Copy the events about outages up to a cursor, before they are deleted from the event history."""
+        is_retained, names = one_of("name", RETAINED_EVENTS)
+        # The values of a created or deleted object may be large or secret, and no replay reads them.
+        columns = COLUMNS.replace("changes", "CASE WHEN name LIKE '%.wanted_offline' THEN changes END")
+        source = f"events LEFT JOIN event_details USING (cursor) WHERE cursor <= ? AND {is_retained}"
+        statement = f"INSERT OR IGNORE INTO outage_events ({COLUMNS}) SELECT {columns} FROM {source}"
+        self._since_trim += self._connection.exec_driver_sql(statement, (last_cursor, *names)).rowcount
+
+    def mark_boundary(self) -> None:
+        """Record where the event history begins now."""
+        oldest = self._oldest_event()
+        self._delete("name = ?", _BOUNDARY)
+        self.add([_marker(_BOUNDARY, oldest.cursor, oldest.at_ms)])
+
+    def trim(self, config: Config) -> None:
+        """Delete what is too old, and the oldest events of each object that has too many."""
+        boundary = self._oldest_event().cursor
+        # One node with a wrong clock must not make everything look old.
+        recent = "SELECT min(at_ms) FROM (SELECT at_ms FROM events ORDER BY cursor DESC LIMIT 1000)"
+        expired_ms = self._connection.exec_driver_sql(recent).scalar_one() - RETENTION_MS
+        expired = [*takewhile(lambda entry: entry.at_ms < expired_ms and entry.cursor < boundary, self._read(BASELINE))]
+        if expired:
+            self._delete("cursor < ?", expired[-1].cursor)
+        if self._since_trim >= self._object_events_max // 10:
+            self._since_trim = 0
+            self._trim_objects(config, boundary)
+
+    def _trim_objects(self, config: Config, boundary: int) -> None:
+        query = "SELECT kind, object, count(*) FROM outage_events WHERE cursor < ? AND object != '' GROUP BY 1, 2"
+        counts = {(kind, name): count for kind, name, count in self._connection.exec_driver_sql(query, (boundary,))}
+        renames = EventIndex(self._read(*RENAMES))
+        for group in config.groups.values():
+            resources = renames.names("resource", (resource.name for resource in config.resources_of(group.id)))
+            keys = [("group", name) for name in renames.names("group", [group.name])]
+            keys += [("resource", name) for name in resources]
+            excess = -self._object_events_max
+            for key in keys:
+                excess += counts.pop(key, 0)
+            if excess > 0:
+                self._trim_group(group.name, keys, excess, boundary)
+        deleted = [key for key in counts if key[0] in ("group", "resource")]
+        if sum(counts[key] for key in deleted) > self._object_events_max:
+            self._delete_before(deleted, self._positions(deleted, boundary)[-self._object_events_max][0])
+        for key in counts.keys() - deleted:
+            if counts[key] > self._object_events_max:
+                self._trim_other(key, boundary)
+
+    def _trim_group(self, group: str, keys: Sequence[tuple[str, str]], excess: int, boundary: int) -> None:
+        for cursor, at_ms, name in self._positions(keys, boundary)[excess:]:
+            if name == STATE:
+                self._delete_before(keys, cursor)
+                self.add([_marker(TRIMMED, cursor, at_ms, ("group", group))])
+                return
+
+    def _trim_other(self, key: tuple[str, str], boundary: int) -> None:
+        """Trim the events of a node, a network or the cluster. Losses of nodes that affected a group stay."""
+        cursor, at_ms, _ = self._positions([key], boundary)[-self._object_events_max]
+        effects = (
+            "SELECT 1 FROM outage_events AS effect WHERE effect.name IN ('group.moved', 'resource.online') "
+            f"AND effect.cursor BETWEEN outage_events.cursor - {_NEAR} AND outage_events.cursor + {_NEAR}"
+        )
+        old = "kind = ? AND object = ? AND cursor < ? AND name != ?"
+        is_unneeded = f"kind = 'network' OR name = ? OR NOT EXISTS ({effects})"
+        self._delete(f"{old} AND ({is_unneeded})", *key, cursor, GAP, TRIMMED)
+        self.add([_marker(TRIMMED, cursor, at_ms, key)])
+
+    def _positions(self, keys: Iterable[tuple[str, str]], boundary: int) -> list[tuple[int, int, str]]:
+        query = "SELECT cursor, at_ms, name FROM outage_events WHERE kind = ? AND object = ? AND cursor < ?"
+        return sorted(tuple(row) for key in keys for row in self._connection.exec_driver_sql(query, (*key, boundary)))
+
+    def _delete_before(self, keys: Iterable[tuple[str, str]], cursor: int) -> None:
+        for key in keys:
+            self._delete("kind = ? AND object = ? AND cursor < ?", *key, cursor)
+
+    def _delete(self, condition: str, *values: object) -> None:
+        self._connection.exec_driver_sql(f"DELETE FROM outage_events WHERE {condition}", values)
+
+    def _read(self, *names: str) -> list[HistoryEntry]:
+        return read_events(self._connection, -1, READ_MAX, Retained(names=names))
+
+    def _oldest_event(self) -> HistoryEntry:
+        # Only the position is read: a damaged event must not keep the configuration from being saved.
+        row = self._connection.exec_driver_sql("SELECT cursor, at_ms FROM events ORDER BY cursor LIMIT 1").one()
+        return _marker(_BOUNDARY, row.cursor, row.at_ms)
+
+
+def fill_gap(connection: Connection, gap: HistoryEntry, entries: Sequence[HistoryEntry]) -> None:
+    """Replace a gap by the entries that another node has for it."""
+    _insert(connection, [*entries, _marker(FILLED, gap.cursor, gap.at_ms)])
+
+
+def _insert(connection: Connection, entries: Iterable[HistoryEntry]) -> None:
+    rows = [{**event_row(entry), **(detail_row(entry) or _NO_DETAILS)} for entry in entries]
+    inserting(tables.outage_events, known=True).run(connection, rows)
+
+
+def _marker(name: str, cursor: int, at_ms: int, key: tuple[str, str] = ("cluster", "")) -> HistoryEntry:
+    return HistoryEntry(cursor=cursor, at_ms=at_ms, record=Record(name=name, message="", kind=key[0], object=key[1]))
+
+
+def _group_of(config: Config, record: Record) -> GroupId | None:
+    if record.kind == "resource":
+        resource = config.resource_named(record.object)
+        return resource.group if resource else None
+    group = config.group_named(record.object) if record.kind == "group" else None
+    return group.id if group else None

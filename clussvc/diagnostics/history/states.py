@@ -1,0 +1,93 @@
+"""Recorded states of groups, from which a replay starts when the events before them are missing."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from clussvc.compat.events import former_owner
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.outages.retention import STATE
+from clussvc.model.records import HistoryEntry, Record, ValueChange
+from clussvc.model.states import ResourceState
+from clussvc.resource_manager.alternatives import is_idle
+
+ONLINE: Final = "online"
+DOWN: Final = "down"
+_PENDING: Final = "pending"
+
+FIRST: Final = "no earlier state was recorded"
+"""The ``because`` of a state that also holds for the time before it, as far back as the group has no events."""
+INFERRED: Final = "inferred from later events"
+
+_INTERRUPTIONS: Final = (
+    *("group.moved", "group.moving", "group.released", "group.stopping", "group.restarting", "group.wanted_offline"),
+    *("resource.failed", "resource.offline", "resource.restarting", "resource.wanted_offline"),
+)
+
+
+def recorded_states(
+    config: Config, groups: Iterable[Group], cursor: int, at_ms: int, because: str = ""
+) -> list[HistoryEntry]:
+    """Return the states of these groups. Each lists the resources that are meant to be online."""
+    entries = []
+    for group in groups:
+        owner = "" if group.owned is None else config.node_name(group.owned)
+        resources = () if group.parallel else config.resources_of(group.id)
+        wanted = (resource for resource in resources if resource.persistent_state and not is_idle(resource))
+        states = {resource.name: _state_of(resource, owner) for resource in wanted}
+        entries.append(HistoryEntry(cursor=cursor, at_ms=at_ms, record=_record(group.name, owner, states, because)))
+    return entries
+
+
+def _state_of(resource: Resource, owner: str) -> str:
+    if not owner or resource.state is ResourceState.FAILED:
+        return DOWN
+    if resource.state is ResourceState.ONLINE:
+        return ONLINE
+    return _PENDING if all(failure.recovered for failure in resource.failures) else DOWN
+
+
+def _record(group: str, owner: str, states: dict[str, str], because: str) -> Record:
+    changes = tuple(ValueChange(kind="resource", object=name, name="", new=state) for name, state in states.items())
+    message = f"Group {group} was already down; the events that led to it are missing." * (DOWN in states.values())
+    return Record(name=STATE, message=message, kind="group", object=group, node=owner, because=because, changes=changes)
+
+
+def resources_in(state: Record, wanted: str, known: Collection[str]) -> set[str]:
+    """Return those of the known resources that were ONLINE, or DOWN."""
+    return {change.object for change in state.changes if change.new == wanted and change.object in known}
+
+
+def is_settled(state: Record) -> bool:
+    """Return whether no outage was in progress, so that a replay loses nothing by starting here."""
+    return all(change.new == ONLINE for change in state.changes)
+
+
+def initial_state(own: Sequence[HistoryEntry], began_ms: int) -> HistoryEntry | None:
+    """Return a group's state at the start of a history that an earlier release wrote, which recorded no states.
+
+    ``own`` are the group's replayed events and states up to the next gap.
+    """
+    if not own:
+        return None
+    first = own[0]
+    at_ms = min(began_ms, first.at_ms)
+    if first.record.name == STATE:
+        return replace(first, at_ms=at_ms) if first.record.because == FIRST and is_settled(first.record) else None
+    if first.record.name not in _INTERRUPTIONS:
+        return None
+    owner = ""
+    online: dict[str, str] = {}
+    for entry in own:
+        record = entry.record
+        if record.name.endswith(".wanted_online") or record.name in ("group.online", STATE):
+            break
+        if record.name == "group.moved":
+            owner = owner or former_owner(record)
+        elif record.name in ("resource.online", "resource.offline", "resource.failed"):
+            owner = owner or record.node
+            if record.name != "resource.failed":  # One that only fails may never have been online.
+                online[record.object] = ONLINE
+    return replace(first, at_ms=at_ms, record=_record("", owner, online, INFERRED)) if online else None
