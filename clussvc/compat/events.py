@@ -190,8 +190,11 @@ def undone_change(record: Record) -> int:
 
 
 def former_names(record: Record) -> list[str]:
-    """Return the name before a rename. An event without an author has it only in its message."""
-    return re.findall(rf"^The {record.kind} (.*) was renamed to {re.escape(record.object)}\.$", record.message)
+    """Return the name before a rename. An old event, or one without an author, has it only in its message."""
+    signature = r"(?: \(.*\))?"
+    return re.findall(
+        rf"^The {record.kind} (.*?) was renamed to {re.escape(record.object)}{signature}\.$", record.message
+    )
 
 
 def with_properties_listed(record: Record, properties: list[str]) -> str:
