@@ -6,14 +6,16 @@ They go directly to the driver and name their index, so that their cost depends 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 from sqlalchemy import Connection
 
 from clussvc import codec
 from clussvc.model.outages.retention import READ_MAX, Retained
-from clussvc.model.records import GAP, NOBODY, Author, HistoryEntry, Record, Selection, ValueChange
+from clussvc.model.records import GAP, NOBODY, Author, HistoryEntry, Mentioning, Record, Selection, ValueChange
 from clussvc.model.reports import Severity
 
 HISTORY_LIMIT_MAX: Final = 1_000
@@ -76,6 +78,9 @@ def _conditions(only: Selection) -> Iterator[Condition]:
         yield "cursor < ?", [min(only.before, _CURSOR_MAX)]
     if only.numbered:
         yield "number > 0", []
+    if isinstance(only, Mentioning):
+        # JSON escapes could hide a word. A rename changes Name or NodeName.
+        yield "mentions(changes, ?)", ["|".join(map(re.escape, (*only.words, "\\", 'name",')))]
     if only.objects:
         yield one_of("object", only.objects[:29_000])
     if only.names:
@@ -87,6 +92,16 @@ def _conditions(only: Selection) -> Iterator[Condition]:
         yield "folded(who) = ?", [only.who.casefold()]
     if only.kind:
         yield "? IN (kind, name)", [only.kind.casefold()]
+
+
+def mentions(text: str | None, pattern: str) -> bool:
+    """The SQL function that searches for a lower-case pattern."""
+    return text is not None and _compiled(pattern).search(text.lower()) is not None
+
+
+@lru_cache(maxsize=2)
+def _compiled(pattern: str) -> re.Pattern[str]:
+    return re.compile(pattern)
 
 
 def _entry(row: Sequence[Any]) -> HistoryEntry:

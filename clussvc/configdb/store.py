@@ -49,7 +49,7 @@ from sqlalchemy.pool import NullPool
 from clussvc import codec
 from clussvc.configdb import tables
 from clussvc.configdb.bulk import inserting, updating
-from clussvc.configdb.event_queries import read_events
+from clussvc.configdb.event_queries import mentions, read_events
 from clussvc.configdb.outage_history import OBJECT_EVENTS_MAX, OutageHistory, fill_gap
 from clussvc.configdb.rows import (
     SECTIONS,
@@ -388,6 +388,7 @@ def _engine(path: Path) -> Engine:
 def _set_up(connection: Any, _record: object) -> None:
     for pragma in ("journal_mode = WAL", "synchronous = NORMAL", "foreign_keys = ON", "trusted_schema = OFF"):
         connection.execute(f"PRAGMA {pragma}").close()
+    connection.create_function("mentions", 2, mentions, deterministic=True)
     connection.create_function("folded", 1, _folded, deterministic=True)
 
 

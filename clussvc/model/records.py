@@ -126,6 +126,13 @@ class Selection:
         )
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Mentioning(Selection):
+    """A filter that lets the store skip changes that are no renames and contain none of these words, in any case."""
+
+    words: tuple[str, ...]
+
+
 EVERYTHING: Final = Selection()
 
 GAP: Final = "history.gap"

@@ -19,8 +19,9 @@ from clussvc.global_update.secret_values import Holder, marked_names, texts_to_h
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import changed_keys
-from clussvc.model.records import HistoryEntry, Record, Selection
+from clussvc.model.records import HistoryEntry, Mentioning, Record, Selection
 from clussvc.model.security.redaction import Redactor
+from clussvc.model.security.secrets import SECRET_HINTS
 
 FORMER_MAX: Final = 2_000
 """Maximum number of former secrets that are still redacted. A program keeps its old password until it is restarted, and
@@ -147,16 +148,24 @@ class KnownSecrets:
             if was_scanned or config is None:
                 return
             try:
-                found = secrets_of_history(config, self._newest_first())
+                found = self._scan(config)
             except BaseException:
                 self._is_scanned = False
                 raise
             with self._lock:
                 self._of_history, self._current = found, None
 
-    def _newest_first(self) -> Iterator[Record]:
+    def _scan(self, config: Config) -> tuple[set[str], set[Secret]]:
+        """Read only the changes that can have a secret, since every request after a start waits for this."""
+        texts, marked = secrets_of_history(config, self._newest_first(SECRET_HINTS))
+        names = {name for _, _, name in marked if not any(hint in name for hint in SECRET_HINTS)}
+        if names:
+            return secrets_of_history(config, self._newest_first((*SECRET_HINTS, *names)))
+        return texts, marked
+
+    def _newest_first(self, words: tuple[str, ...]) -> Iterator[Record]:
         before = 0
-        while page := self._history(Selection(numbered=True, newest=True, before=before), PAGE):
+        while page := self._history(Mentioning(words=words, numbered=True, newest=True, before=before), PAGE):
             yield from (entry.record for entry in reversed(page))
             before = page[0].cursor
 

@@ -91,7 +91,10 @@ _POSITIONAL: Final = tuple(
 """Positions that always hold a secret: in URLs and in the options of well-known clients. Each pattern runs only on a
 text that contains one of its hint words.
 """
-_ANY_HINT: Final = re.compile(b"|".join(map(re.escape, {*_HINTS, *(one for hints, _ in _POSITIONAL for one in hints)})))
+_ALL_HINTS: Final = {*_HINTS, *(one for hints, _ in _POSITIONAL for one in hints)}
+_ANY_HINT: Final = re.compile(b"|".join(map(re.escape, _ALL_HINTS)))
+SECRET_HINTS: Final = (*(hint.decode() for hint in _ALL_HINTS), "ssh")
+"""A property that is not marked has no secret unless its name or its value contains one of these, in any case."""
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -11,8 +11,9 @@ from clussvc.configdb import tables
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.diagnostics.history.states import recorded_states
 from clussvc.model.config import Group, Resource
-from clussvc.model.records import GAP, HistoryEntry, Record
+from clussvc.model.records import GAP, HistoryEntry, Record, ValueChange
 from clussvc.model.states import ResourceState
+from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.workers import gap_filler
 from tests.cli.fake_access import FakeAccess
 
@@ -237,3 +238,31 @@ def test_a_gap_is_filled_from_a_node_that_has_its_events(node, tmp_path, monkeyp
         del late.access.inquire
         late.check_outages(2)
         assert node.figures() == late.figures()
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("ApiKEY", "{}"), ("Url", "x://bob:{}@host"), ("SshOptions", "{}"), ("Licence", "{}"), ("GRÜN", "{}")],
+)
+def test_the_scan_for_former_secrets_skips_only_harmless_changes(node, name, value):
+    changes = [
+        ValueChange(kind="resource", object="old", name=f"Parameters/{name}", new=value.format("Xy71-zq93-Lm")),
+        ValueChange(kind="resource", object="app", name="Name", old="old", new="app"),
+        ValueChange(kind="resource", object="app", name="SecretProperties", new=("Licence", "grün")),
+        ValueChange(kind="resource", object="app", name="Parameters/Build", new="7"),
+    ]
+    for number, change in enumerate(changes, 100):
+        record = Record(name="resource.changed", message="", kind="", object="", changes=(change,), number=number)
+        node.store.save(number, node.config, [HistoryEntry(cursor=1_000 * number, at_ms=START_MS, record=record)])
+    read = set()
+
+    def history(only, limit):
+        entries = node.store.history(after=0, limit=limit, only=only)
+        read.update(entry.record.number for entry in entries)
+        return entries
+
+    secrets = KnownSecrets(history)
+    secrets.update_config(node.config)
+    secrets.learn_from_history()
+    assert "zq93" not in secrets.redactor.redact("it printed Xy71-zq93-Lm")
+    assert {100, 101, 102} == read
