@@ -51,7 +51,7 @@ from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
 from clussvc.admin.views import dto
-from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
+from clussvc.admin.wire import DEFAULT_SOCKET, MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 from clussvc.api.support import json_steps
 from clussvc.linux.connection_table import ConnectionTable, shut_down
 from clussvc.linux.net import rtnetlink
@@ -685,9 +685,7 @@ def _listen_unix(path: Path) -> socket.socket:
         )
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        if not path.parent.is_dir():
-            path.parent.mkdir(mode=0o755, parents=True)
-            path.parent.chmod(0o755)
+        _make_reachable(path.parent)
         _remove_leftover(path)
         os.fchmod(listening.fileno(), 0o600)  # The file gets this mode. A umask would affect all threads.
         listening.bind(str(path))
@@ -702,6 +700,15 @@ def _listen_unix(path: Path) -> socket.socket:
         listening.close()
         raise
     return listening
+
+
+def _make_reachable(directory: Path) -> None:
+    """Let operators enter the directory, whatever the umask is. An existing one of the user's choice is unchanged."""
+    for path in (*reversed(directory.parents), directory):
+        if not path.is_dir() or path == Path(DEFAULT_SOCKET).parent:
+            path.mkdir(mode=0o755, exist_ok=True)
+            with contextlib.suppress(PermissionError):  # It belongs to root, and the service runs as another user.
+                path.chmod(0o755)
 
 
 def _share_with_operators(path: Path) -> None:

@@ -546,7 +546,6 @@ class ClusterService(Runtime):
                 authority=file.keys / "ca.pem",
                 load_named=lambda context, hosts: load_named_certificate(file.keys, context, hosts),
             )
-        file.socket.parent.mkdir(parents=True, exist_ok=True)
         self._admin = AdminServer(self._backend, file.socket, tls)
         self._agents = AgentServer(self._backend, file.run)
         self._metrics = MetricsSwitch(self._backend, file.addresses[0])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import os
 import struct
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -11,7 +12,8 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Finished
-from clussvc.resources.types.service import package_manager, systemctl, systemd_unit, unit_processes
+from clussvc.resources.types.service import package_manager, systemctl, systemd_unit, unit_guard, unit_processes
+from clussvc.resources.types.service.generic_service import GenericService
 from clussvc.resources.types.service.systemctl import unit_name
 from clussvc.resources.types.service.systemd_unit import SystemdUnit
 from tests.systemd.fake_systemd import FakeSystemd
@@ -314,3 +316,17 @@ def test_only_a_clean_stop_waits_for_a_package_manager_and_not_forever(
     assert made.check() and made.check() and not made.awaits_upgrade and 2 == running.starts
     systemd.systemctl("stop", "runs")
     assert "service-ended" == refusal(made.check).code
+
+
+def test_a_guarded_unit_reports_an_unwritable_override(systemd, unit, tmp_path, monkeypatch):
+    monkeypatch.setattr(unit_guard, "DIRECTORY", tmp_path)
+    unit_guard.replace_all(tmp_path, {"runs.service": ["runs.service"]}, {})
+    (systemd.directory / "runs.service.d").touch()
+
+    assert "cannot be written: Not a directory" in refusal(lambda: unit("runs").start(LIMIT_MS)).message
+
+
+def test_a_node_with_a_full_run_directory_is_not_ready(systemd, monkeypatch):
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((4096, 4096, 100, 0, 0, 100, 50, 50, 0, 255)))
+
+    assert "No space left" in refusal(lambda: GenericService.ready({"ServiceName": "runs"})).message

@@ -298,13 +298,24 @@ class GuardedPath(PosixPath):
                     yield self / name, file.status
 
     def mkdir(self, mode: int = 0o777, parents: bool = False, exist_ok: bool = False) -> None:
-        """Create a directory."""
+        """Create a directory. Its missing parents let every user pass, whatever the umask is."""
         if parents and not self.parent.exists():
-            self.parent.mkdir(parents=True, exist_ok=True)
+            self.parent.mkdir_public()
         with walking(self, follow=False) as walk:
             if walk.entry.file is None and walk.create_directory(mode):
                 return
         if not (exist_ok and self.is_dir()):
+            raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(self))
+
+    def mkdir_public(self, mode: int = 0o777) -> None:
+        """Create a missing directory and its parents so that every user can read them, whatever the umask is."""
+        if not self.parent.exists():
+            self.parent.mkdir_public()
+        with walking(self, follow=False) as walk:
+            if walk.entry.file is None and walk.create_directory(mode):
+                with contextlib.suppress(OSError):  # Some file systems have no modes.
+                    walk.widen_new_directory(0o755)
+        if not self.is_dir():
             raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), str(self))
 
     def remove_tree(self, *, ignore_errors: bool = False) -> None:

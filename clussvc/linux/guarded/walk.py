@@ -127,13 +127,18 @@ class Walk:
         self._step(name, follow=True)
         return created
 
-    def _create_parent(self, mode: int) -> None:
-        if not self.create_directory(mode):
-            return
+    def widen_new_directory(self, mode: int) -> bool:
+        """Add permissions to the directory that was just created. Returns False if something has replaced it."""
         directory = self.existing()
-        if directory.is_directory and directory.status.st_uid == os.geteuid() and not os.listdir(directory.pinned):
-            self.require_owned()
-            os.chmod(directory.pinned, stat.S_IMODE(directory.status.st_mode) | mode)
+        if not directory.is_directory or directory.status.st_uid != os.geteuid() or os.listdir(directory.pinned):
+            return False
+        self.require_owned()
+        os.chmod(directory.pinned, stat.S_IMODE(directory.status.st_mode) | mode)
+        return True
+
+    def _create_parent(self, mode: int) -> None:
+        if self.create_directory(mode) and self.widen_new_directory(mode):
+            directory = self.existing()
             parent = self.entry.directory.status
             if parent.st_uid not in self._trusted:  # That user could not remove a directory of root with contents.
                 os.chown(directory.pinned, parent.st_uid, parent.st_gid)

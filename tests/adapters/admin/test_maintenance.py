@@ -10,6 +10,7 @@ from cryptography import x509
 
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.comms.authority import VALID_DAYS
+from clussvc.global_update.apply.credentials import certificates
 from clussvc.global_update.updates import RotateKeys
 from clussvc.model.errors import ClusterError
 from clussvc.service.pki.issuer import Issuer
@@ -103,3 +104,16 @@ def test_after_a_key_rotation_the_old_authority_cannot_issue_administrators(plac
     for each in (unknown, remote(promoted)):
         with pytest.raises(CommandRefused, match=r"was revoked|is not permitted to do this"):
             each.call("Cluster", "version")
+
+
+def test_a_full_list_refuses_a_local_caller_until_a_certificate_is_revoked(place, local, monkeypatch):
+    monkeypatch.setattr(certificates, "CERTIFICATES_MAX", 1)
+    place.access.make_admin_certificate = Issuer(place.access, place.authority, None).administrator
+    local.call("Cluster", "make_admin_certificate", "ann", "operator")
+    with pytest.raises(CommandRefused, match="neither revoked nor expired"):
+        local.call("Cluster", "make_admin_certificate", "bob", "operator")
+
+    local.change("Upkeep", "revoke", "ann")
+    local.call("Cluster", "make_admin_certificate", "bob", "operator")
+
+    assert ["bob"] == [row["name"] for row in local.call("Upkeep", "certificates")]

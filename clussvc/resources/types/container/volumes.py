@@ -155,7 +155,7 @@ def _create(volume: Volume, root: Path, run: Command) -> bool:
     source, original = volume.source, (root / volume.target.lstrip("/")).resolve()
     if volume.exists:
         return False  # It was copied with the volume above it.
-    source.parent.mkdir(parents=True, exist_ok=True)
+    source.parent.mkdir_public()
     if not (original.is_relative_to(root) and original.is_dir()):
         source.mkdir()
         return True

@@ -230,7 +230,7 @@ def _run_standalone(agent: ocf.Agent, environment: Mapping[str, str], action: st
 def _create_state_directory() -> None:
     """Create the directory that Pacemaker provides to agents. Some need it even to validate their parameters."""
     with contextlib.suppress(OSError):
-        ocf.STATE_DIRECTORY.mkdir(mode=0o1755, exist_ok=True)
+        GuardedPath(ocf.STATE_DIRECTORY).mkdir_public(0o1755)
 
 
 @contextlib.contextmanager

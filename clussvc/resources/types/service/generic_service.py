@@ -14,6 +14,7 @@ successor of a dead monitor kills it at once, just as the processes of other res
 from __future__ import annotations
 
 import contextlib
+import os
 import shlex
 import subprocess
 import tempfile
@@ -108,9 +109,10 @@ class GenericService(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the service is installed."""
+        """Check that the service is installed, and that its override can be written."""
         name = str(values.get("ServiceName") or "").strip()
         if systemctl.SYSTEMD_DIRECTORY.is_dir():
+            _require_room_for_override()
             client = systemctl.Systemctl(_run)
             check_startable(client, unit_family.family_of(client, client.show([systemctl.unit_name(name)])[0]))
         else:
@@ -297,6 +299,13 @@ class GenericService(ResourceType):
 
     def _run(self, argv: Sequence[str], limit_ms: int) -> Finished:
         return self.resource.run(argv, limit_ms=limit_ms)
+
+
+def _require_room_for_override() -> None:
+    directory = systemctl.SYSTEMD_DIRECTORY
+    space = os.statvfs(directory)  # unguarded: root's system directory
+    if (space.f_blocks and not space.f_bfree) or (space.f_files and not space.f_ffree):
+        raise ClusterError("override-failed", f"{directory} cannot be written: No space left on device")
 
 
 def _unit_names(resources: Sequence[Mapping[str, PropertyValue]]) -> list[str]:

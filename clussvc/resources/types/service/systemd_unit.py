@@ -130,6 +130,8 @@ class SystemdUnit:
         self._helpers = [unit.id for unit in helpers if not unit.runs and unit.type != "oneshot"]
         unit_override.mark(self._helpers)
         self._upgrade_limit_ms = max(UPGRADE_MS, limit_ms)
+        if any(unit_guard.exists(unit.id) for unit in before):
+            unit_override.write(before, self._late)  # The start guard needs it, so a failure is more than a warning.
         # A oneshot unit must not run twice, so its override has to be loaded before the start.
         overridden = self._apply_override(before, reload_now=any(unit.type == "oneshot" for unit in before))
         began_s = time.time()
