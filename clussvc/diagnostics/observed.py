@@ -6,6 +6,7 @@
 | anything, of other nodes' resources | this node is not a member with quorum, so its log may be old | Unknown |
 | anything, of other nodes' resources | this node reaches no coordinator, so it gets no reports | Unknown |
 | anything | the owner is unreachable and cannot be declared down yet | Unknown |
+| anything | this node coordinates, and has long had no heartbeat from the owner | Unknown |
 | Online | the owner's heartbeats say that it has stopped its groups | Offline |
 | anything | it has started or stopped here, and this node cannot commit that yet | its local state |
 | Online | it has failed, and maintenance mode prevents the restart | Failed |
@@ -125,7 +126,7 @@ def observed(config: Config, view: LiveView) -> Config:
             running = (each for each in config.resources_of(group.id) if each.state is ResourceState.ONLINE)
             shown = ResourceState.UNKNOWN if group.autonomous else state
             changed |= {each.id: replace(each, state=shown, since_ms=0) for each in running}
-    unknown = unreachable_nodes(config, view)
+    unknown = unreachable_nodes(config, view) | (_lost_to_coordinator(config, view) - released)
     if view.leaderless:
         unknown |= config.nodes.keys() - released - {view.node}
     for node in unknown:
@@ -133,6 +134,17 @@ def observed(config: Config, view: LiveView) -> Config:
             for each in config.resources_of(group.id):
                 changed[each.id] = replace(each, state=ResourceState.UNKNOWN, since_ms=0)
     return with_resources(config, changed.values())
+
+
+def _lost_to_coordinator(config: Config, view: LiveView) -> set[NodeId]:
+    """Return the nodes that this coordinator does not hear, although a handover or an exclusion is overdue.
+
+    Other nodes keep them from being declared down, but the log may not learn that their resources have stopped.
+    """
+    if view.coordinator != view.node:
+        return set()
+    limit_ms = 2 * config.timing.down_after_ms()
+    return {key for key, peer in view.peers.items() if key in view.running and (peer.silent_ms or 0) > limit_ms}
 
 
 def has_ignored_failure(resource: Resource) -> bool:

@@ -66,6 +66,10 @@ STATUS_REGRESSIONS = (
     1949,
     # Without a leader, a member showed its own running resource as offline.
     1261,
+    # The coordinator showed the stopped resources of a node that only the others heard as online.
+    50_694,
+    # A node was admitted twice after a short power loss, and its report dated only the second loss.
+    10_701_569,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)

@@ -11,6 +11,7 @@ from bisect import bisect
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from typing import Final
 
 from clussvc.compat import events
@@ -124,13 +125,22 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
                 cluster.append(report)
                 continue
             node_reports.append(report)
-            for loss in node.unreported:
-                # An outage that could not be reported is merged with the next one.
-                if loss is node.unreported[-1] or loss.entry.at_ms > report.began_ms + report.uncertainty_ms:
-                    loss.report = report
+            _attach(report, node.unreported, late_ms=report.uncertainty_ms - times[1])
             node.unreported = []
     onsets = {each.entry.cursor: _reported(each.entry, each, (each,)) for each in cluster}
     return onsets | {each.entry.cursor: _onset(each, cluster, node_reports) for each in losses}
+
+
+def _attach(report: _Report, losses: list[_Loss], *, late_ms: int) -> None:
+    """Give a report to the losses that it covers. An outage that could not be reported is merged with the next one."""
+    # A node writes a sign of life when it becomes a member, so an admission well after the last one never took effect.
+    last_sign_ms = report.began_ms + late_ms + SLACK_MS
+    for loss, following in pairwise(losses):
+        stayed_out = loss.entry.at_ms > report.began_ms and following.admitted_ms > last_sign_ms
+        if stayed_out or loss.entry.at_ms > report.began_ms + report.uncertainty_ms:
+            loss.report = report
+    if losses:
+        losses[-1].report = report
 
 
 def _with_late_commit(report: _Report, reported: list[tuple[int, str]]) -> _Report:

@@ -82,3 +82,9 @@ def test_the_report_of_the_next_outage_does_not_date_a_loss(reporter):
     entries = history(*READMITTED_TWICE, *reports(reporter, 1_001, 1_001))
     (loss,) = (entry for entry in entries if (entry.at_ms, entry.record.object) == (200_000, "A"))
     assert find_onsets(entries)[loss.cursor].at_least
+
+
+def test_a_report_dates_a_loss_after_which_the_first_admission_failed():
+    down = (200, "node.down", "A", "it has stopped all its resources, and fence device P is still powering it off")
+    report = (202, "node.outage", "A", with_times(POWER_LOSS, 6_000, 5_000))
+    assert began_ms(history(down, (201, "node.up", "A"), (202, "node.up", "A"), report)) == 196_000
