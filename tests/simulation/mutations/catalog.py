@@ -957,7 +957,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         caught_as=frozenset({"liveness"}),
         broken=broken_by((ProposalTracker, "failed", _propose_once), (proposals, "PROPOSAL_TIMEOUT_MS", 10_000_000)),
         scenario=ordinary(),
-        seeds_max=30,
+        seeds_max=100,
     ),
     Mutation(
         name="termination not retried",
