@@ -184,7 +184,7 @@ def test_a_window_starts_a_run(site):
 
     site.hosts["node2"].sh(f"cluster patch schedule '{start:%Y-%m-%d %H:%M}'")
 
-    eventually(lambda: "schedule" in site.data("patch report")["author"], "it starts", timeout_s=120)
+    eventually(lambda: "schedule" in site.data("patch report").get("author", ""), "it starts", timeout_s=120)
     report = site.finished_report()
     assert set(outcomes(report).values()) == {"patched"}, str(report)
 
