@@ -103,6 +103,7 @@ DATABASE = (
         "with the replicated state",
     ),
     ("events event_details", "EVENTS_MAX", "the oldest go"),
+    ("outage_events", "OBJECT_EVENTS_MAX for each object, and RETENTION_MS", "the oldest go when events move here"),
 )
 
 PATHS = (
