@@ -14,6 +14,7 @@ build_deb() {
     cp -al "$tree" "$deb"
     install -Dm644 packaging/completion/_cluster "$deb/usr/share/zsh/vendor-completions/_cluster"
     install -Dm644 packaging/debian/lintian-overrides "$deb/usr/share/lintian/overrides/clussvc"
+    install -Dm644 -t "$deb/usr/lib/systemd/system/clussvc.service.d" packaging/debian/selinux.conf
     gzip -9n <CHANGELOG.md >"$deb/usr/share/doc/clussvc/changelog.gz"
     printf 'clussvc (%s) unstable; urgency=medium\n\n  * Build of commit %s.\n\n -- %s  %s\n' "$package_version" "$commit" \
         "$maintainer" "$(date -Rud "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$deb/usr/share/doc/clussvc/changelog.Debian.gz"

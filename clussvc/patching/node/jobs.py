@@ -235,9 +235,22 @@ def _launch(path: Path, unit: str) -> str:
     properties = ("RefuseManualStop=yes", "KillMode=process", "OOMPolicy=continue", "TasksMax=infinity")
     options = [f"--unit={unit}", "--description=Cluster patch job", *(f"--property={name}" for name in properties)]
     options += [f"--setenv={name}={os.environ[name]}" for name in ("PYTHONPATH",) if name in os.environ]
+    options += selinux_options()
     started = host.query("systemd-run", "--quiet", "--collect", "--setenv=HOME=/root", *options, *argv, timeout_s=5)
     reason = masking.head(started.stderr.strip(), 200)
     return f"The job could not be started yet: {reason}" if started.returncode else ""
+
+
+def selinux_options(own_label: Path = Path("/proc/self/attr/current")) -> list[str]:
+    """Return the options that pass on the SELinux context which the service's unit sets on Debian.
+
+    A hook would otherwise run as an init script, which gets no replies from firewalld, for example.
+    """
+    try:
+        label = own_label.read_text().strip("\0\n")
+    except OSError:
+        return []
+    return [f"--property=SELinuxContext={label}"] if ":unconfined_t" in label else []
 
 
 def _remove_old_runs(directory: Path) -> None:

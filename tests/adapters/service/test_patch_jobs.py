@@ -178,3 +178,20 @@ def test_a_command_passes_on_the_exit_status_of_zypper(tmp_path, statuses, error
     assert job["error"].removeprefix("the command exited with ") == error
     assert bool(job["reboot_reason"]) == reboots
     assert left.read_text() == ""
+
+
+@pytest.mark.parametrize(
+    ("label", "options"),
+    [
+        (
+            "unconfined_u:unconfined_r:unconfined_t:s0\0",
+            ["--property=SELinuxContext=unconfined_u:unconfined_r:unconfined_t:s0"],
+        ),
+        ("system_u:system_r:unconfined_service_t:s0\0", []),
+        ("unconfined\n", []),
+    ],
+)
+def test_a_job_gets_the_selinux_context_that_the_unit_has_set(tmp_path, label, options):
+    (tmp_path / "current").write_text(label)
+
+    assert options == jobs.selinux_options(tmp_path / "current")

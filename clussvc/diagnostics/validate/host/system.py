@@ -37,6 +37,10 @@ def confinement_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     if found.selinux == "enforcing" and "unconfined" not in found.own_label:
         text = f"SELinux confines clussvc as {found.own_label}, and no policy for clussvc is included."
         remedy = "Run it as unconfined_service_t. To see what was denied, run: ausearch -m avc -ts boot"
+        if ":initrc_t" in found.own_label:
+            # The reference policy, which Debian uses, has no unconfined_service_t.
+            setting = "SELinuxContext=unconfined_u:unconfined_r:unconfined_t:s0"
+            remedy = f"Set {setting} in its unit, drain the node, and run: systemctl restart clussvc"
         yield security.warning("confinement", text, remedy)
     elif found.selinux == "enforcing":
         remedy = "If a resource is denied access, run: ausearch -m avc -ts recent"

@@ -96,6 +96,15 @@ def test_a_confined_service_is_reported(tmp_path, module, label, warns):
     assert bool(warnings(system.confinement_findings(facts, Needs()))) == warns
 
 
+def test_the_remedy_for_debians_policy_names_a_type_that_it_has(tmp_path):
+    files = {"sys/fs/selinux/enforce": "1", "proc/self/attr/current": "system_u:system_r:initrc_t:s0\0"}
+    facts = HostFacts(confinement=read_confinement(machine(tmp_path, files)))
+
+    (finding,) = system.confinement_findings(facts, Needs())
+
+    assert "SELinuxContext=unconfined_u:unconfined_r:unconfined_t:s0" in finding.next_step
+
+
 def test_network_manager_is_recognised(tmp_path):
     host = machine(tmp_path, {"run/NetworkManager/x": "", "bin/nmcli": "echo eth0:connected; echo eth1:unmanaged"})
     bare = tuple(Interface(name=f"eth{n}", index=n, subnets=(f"10.{n}.0.0/24",)) for n in (0, 1))
