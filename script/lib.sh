@@ -237,6 +237,16 @@ missing_for_kernels() {
     command -v socat >/dev/null || printf '%s\n' socat
 }
 
+# For script/test-hosts: an emulator, the tools that build its disk, and clients.
+missing_for_hosts() {
+    local each
+    for each in qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils debootstrap:debootstrap mkfs.ext4:e2fsprogs \
+        lowdown:lowdown socat:socat psql:postgresql-client; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+    [[ $(ldconfig -p 2>/dev/null) == *libpopt.so.* ]] || printf '%s\n' libpopt0
+}
+
 # For script/test-packages: the tools that build, check and install the release artifacts.
 missing_for_packages() {
     local each

@@ -49,9 +49,7 @@ def test_shellcheck_passes():
     scripts = [path for path in candidates if path.is_file() and re.match(rb"#!.*sh\n", path.read_bytes())]
 
     assert ROOT / "script/test" in scripts
-    assert_succeeds(
-        "shellcheck", "script/lib.sh", "script/kernels.sh", *(ROOT / "packaging/builder").glob("*.sh"), *scripts
-    )
+    assert_succeeds("shellcheck", *(ROOT / "script").glob("*.sh"), *(ROOT / "packaging/builder").glob("*.sh"), *scripts)
 
 
 def lint_javascript(directory, cache):

@@ -1,7 +1,7 @@
 """Two emulated machines with their disks, networks and power switches.
 
 NODE1 and NODE2 are 10.77.0.11 and .12 on the network "cluster" (eth0), and 10.78.0.11 and .12 on "replication" (eth1).
-The host is 10.77.0.1. Each machine has the blank disks /dev/vdb, /dev/vdc and /dev/vdd. All state is kept in one
+The host is .1 on both. Each machine has the blank disks /dev/vdb, /dev/vdc and /dev/vdd. All state is kept in one
 directory, so that several processes can control the same machines.
 
 A crash loses the machine's memory. It does not lose writes that the machine had already sent to a disk.
@@ -24,6 +24,7 @@ from pathlib import Path
 from tests.machines.agent import PORT
 
 HOST = "10.77.0.1"
+SECOND_HOST = "10.78.0.1"
 NETWORKS = ("cluster", "replication")
 DISKS_MB = {"vda": 2048, "vdb": 256, "vdc": 256, "vdd": 512}
 POLL_S = 1.0
@@ -51,6 +52,7 @@ class Machine:
         self.number = number
         self.name = f"NODE{number}"
         self.address = f"10.77.0.1{number}"
+        self.agent_address = self.address
         self.directory = directory / self.name
 
     def disk(self, name: str) -> Path:
@@ -69,12 +71,15 @@ class Machine:
     def is_on(self) -> bool:
         return (self.directory / "pid").exists()
 
-    def power_on(self) -> None:
-        """Start the emulator without waiting for the boot."""
+    def create_disks(self) -> None:
+        for name, size_mb in DISKS_MB.items():
+            on_host("truncate", f"--size={size_mb}M", str(self.disk(name)))
+        on_host("mkfs.ext4", "-q", "-E", "lazy_itable_init=0", str(self.disk("vda")))
+
+    def boot_options(self) -> list[str]:
+        """Return the emulator's options for the board, the console, the kernel and the disks."""
         words = shlex.split(
-            "qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -daemonize -pidfile pid "
-            "-machine q35 -accel tcg -cpu Westmere -m 1536 -serial file:console.log -qmp unix:qmp,server=on,wait=off "
-            "-device i6300esb "
+            "-machine q35 -no-reboot -serial file:console.log "
             "-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
         )
         words += ["-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_INITRAMFS"]]
@@ -85,17 +90,26 @@ class Machine:
             # The host does not fail, so it need not flush the images.
             words += ["-drive", f"id={name},file={name}.img,format=raw,if=none,cache=unsafe"]
             words += ["-device", f"virtio-blk-pci,drive={name},serial={self.name}-{name}"]
+        return words
+
+    def power_on(self) -> None:
+        """Start the emulator without waiting for the boot."""
+        words = shlex.split(
+            "qemu-system-x86_64 -nodefaults -no-user-config -display none -daemonize -pidfile pid "
+            "-accel tcg -cpu Westmere -m 1536 -qmp unix:qmp,server=on,wait=off -device i6300esb"
+        )
+        words += self.boot_options()
         for index, network in enumerate(NETWORKS):
             words += ["-netdev", f"tap,id={network},ifname={self.port(network)},script=no,downscript=no"]
             words += ["-device", f"virtio-net-pci,netdev={network},romfile=,mac=52:54:00:00:0{index}:0{self.number}"]
         subprocess.run(words, cwd=self.directory, check=True)
         # With a fraction of a core, an emulated machine misses the service's own timeouts. QEMU has its own session.
         with contextlib.suppress(OSError):
-            Path("/proc", (self.directory / "pid").read_text().strip(), "autogroup").write_text("-10")
+            Path("/proc", (self.directory / "pid").read_text().strip(), "autogroup").write_text("-15")
 
     def relay_admin_socket(self) -> subprocess.Popen[bytes]:
         """Serve ``admin_socket`` until the returned process is killed."""
-        ends = "UNIX-LISTEN:admin.sock,fork", f"TCP:{self.address}:7001,connect-timeout=5"
+        ends = "UNIX-LISTEN:admin.sock,fork", f"TCP:{self.agent_address}:7001,connect-timeout=5"
         return subprocess.Popen(["socat", "-T", str(LIMIT_S), *ends], cwd=self.directory, stderr=subprocess.DEVNULL)
 
     def wait_booted(self) -> None:
@@ -151,7 +165,7 @@ class Machine:
 
     def run(self, command: str, *, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Run a shell command on the machine. Raises OSError if the machine does not respond."""
-        with socket.create_connection((self.address, PORT), timeout=5) as connection:
+        with socket.create_connection((self.agent_address, PORT), timeout=5) as connection:
             connection.settimeout(LIMIT_S)
             connection.sendall(json.dumps({"command": command, "input": stdin}).encode() + b"\n")
             with connection.makefile() as lines:
@@ -170,9 +184,9 @@ class Machine:
 class Pair:
     """The two machines. Entering the context creates and boots them; leaving it powers them off."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, kind: type[Machine] = Machine) -> None:
         self.directory = directory
-        self.machines = (Machine(directory, 1), Machine(directory, 2))
+        self.machines = (kind(directory, 1), kind(directory, 2))
         self._relays: list[subprocess.Popen[bytes]] = []
 
     def __getitem__(self, name: str) -> Machine:
@@ -189,9 +203,7 @@ class Pair:
             self._create_networks()
             for machine in self.machines:
                 machine.directory.mkdir(parents=True)
-                for name, size_mb in DISKS_MB.items():
-                    on_host("truncate", f"--size={size_mb}M", str(machine.disk(name)))
-                on_host("mkfs.ext4", "-q", "-E", "lazy_itable_init=0", str(machine.disk("vda")))
+                machine.create_disks()
                 machine.power_on()
                 self._relays.append(machine.relay_admin_socket())
             for machine in self.machines:
@@ -220,6 +232,7 @@ class Pair:
                 on_host("ip", "tuntap", "add", machine.port(network), "mode", "tap")
                 on_host("ip", "link", "set", machine.port(network), "master", network, "up")
         on_host("ip", "address", "add", f"{HOST}/24", "dev", "cluster")
+        on_host("ip", "address", "add", f"{SECOND_HOST}/24", "dev", "replication")
 
     def cut(self, network: str) -> None:
         """Separate the machines from each other on a network. Both still reach the host."""

@@ -1,0 +1,1 @@
+"""Tests of the Debian package on whole emulated machines. script/test-hosts runs them."""
