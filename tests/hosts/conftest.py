@@ -10,6 +10,11 @@ from tests.hosts.site import booted
 from tests.machines.pair import Pair
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _own_control_group():
+    """Replace the general fixture, which would kill a machine of ``up`` that a test has powered on again."""
+
+
 @pytest.fixture(scope="session")
 def pair(tmp_path_factory):
     """The machines of ``script/test-hosts up``, or else new ones, with their management boards."""

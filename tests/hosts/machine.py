@@ -57,4 +57,4 @@ class DebianMachine(Machine):
         command = [sys.executable, "-m", "cluster_cli", *shlex.split(words), "--socket", str(self.admin_socket)]
         done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=LIMIT_S)
         assert done.returncode == 0 or not check, done.stdout + done.stderr
-        return done.stdout + done.stderr
+        return done.stdout

@@ -39,7 +39,7 @@ def no_commit_lost() -> Iterator[None]:
     stopping = threading.Event()
 
     def write():
-        while not stopping.wait(2):
+        while not stopping.wait(4):
             acknowledged.extend(sql("insert into orders values (gen_random_uuid()) returning id"))
 
     writer = threading.Thread(target=write)

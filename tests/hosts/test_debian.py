@@ -1,6 +1,7 @@
 """The life of a cluster on whole machines. The tests up to the checklist set it up for the others."""
 
 import itertools
+import json
 import re
 import time
 from pathlib import Path
@@ -37,14 +38,6 @@ def web_limits(machine):
 
 def floating_addresses(machine):
     return {WEB_ADDRESS, SQL_ADDRESS} & set(re.findall(r"[\d.]+", machine.check("ip -4 -brief address")))
-
-
-def create_fence_devices(pair):
-    for machine in pair.machines:
-        peer = pair.other(machine)
-        device = f"IPMI{machine.number} --node {machine.name} --agent fence_ipmilan Timeout=90s"
-        peer.cluster(f"fence create {device} {agent_parameters(machine)}")
-        peer.cluster(f"fence test IPMI{machine.number}")
 
 
 def test_the_machines_are_what_they_claim(pair):
@@ -154,7 +147,8 @@ def test_needrestart_spares_the_cluster(pair):
     active, _ = active_and_standby(pair)
     servers = active.check(SERVER_PIDS)
     active.check("cd /usr/lib/x86_64-linux-gnu && cp -a libm.so.6 new && mv new libm.so.6")
-    restarted, _, deferred = active.check("needrestart -l -r a 2>&1").partition("being deferred")
+    # SELinux lets needrestart write to a pipe, but not to the agent's files.
+    restarted, _, deferred = active.check("needrestart -l -r a 2>&1 | cat").partition("being deferred")
     assert "systemctl restart" in restarted
     assert " clussvc.service" in deferred
     wait_served_by(active)
@@ -211,8 +205,11 @@ def test_unkillable_program_resets_its_machine(pair, method):
 
 def test_fence_ipmilan_cuts_the_power_before_the_failover(pair):
     active, standby = active_and_standby(pair)
-    create_fence_devices(pair)
+    device = f"IPMI --node {active.name} --agent fence_ipmilan Timeout=90s {agent_parameters(active)}"
+    standby.cluster(f"fence create {device}")
+    standby.cluster("fence test IPMI")
     standby.cluster("config set FencingRequired=1")
+    cursor = json.loads(standby.cluster("events list --limit 1 -o json"))["cursor"]
     emulator = (active.directory / "pid").read_text()
     with no_commit_lost():
         # Only a power cycle ends this pause.
@@ -220,8 +217,11 @@ def test_fence_ipmilan_cuts_the_power_before_the_failover(pair):
         wait_served_by(standby)
     wait_for(lambda: active.is_on, "the board has restored the power")
     assert (active.directory / "pid").read_text() != emulator
-    history = standby.cluster("events list --kind fence.switched-off --kind group.online -o json")
-    assert history.rindex("fence.switched-off") < history.rindex("group.online")
+    history = json.loads(standby.cluster(f"events list --after {cursor} --limit 1000 -o json"))
+    names = [event["name"] for event in history["events"]]
+    assert names.index("fence.switched-off") < names.index("resource.online")
+    standby.cluster("config set FencingRequired=0 --force")
+    standby.cluster("fence delete IPMI --force")
     wait_redundant(pair)
 
 
