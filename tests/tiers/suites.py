@@ -128,7 +128,7 @@ SUITES = (
         script=("script/test-machines",),
         script_defaults=("tests/machines/test_self_fencing.py",),
     ),
-    _scripted("hosts", "the .deb on two emulated Debian 13 machines with SELinux", 35),
+    _scripted("hosts", "the .deb on two emulated Debian 13 machines with SELinux", 45),
     _scripted("pythons", "unit tests and a failover on Python 3.11 to 3.14", 21, records_tests=False),
     _on_debian_13("distribution", "default", 15),
     _on_debian_13("distribution-system", "system", 40),
