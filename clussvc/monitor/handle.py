@@ -29,6 +29,7 @@ from clussvc.linux.process.tree import (
     RUN_MARKER,
     ProcessSelector,
     kill_all,
+    list_processes,
     living,
     send_signal,
     started_at,
@@ -596,7 +597,8 @@ class ResourceHandle:
             process = self._spawn(words, folder, environment, log.fileno(), run_as, wrapper)
         if essential:
             self._watch(process, run, printed)
-        return process
+        self._reap_abandoned()
+        return process.lend()
 
     def need_process(self, process: Process) -> None:
         self._watch(self._processes[process.pid], self._run, self._resource_log.printed_bytes())
@@ -820,6 +822,17 @@ class ResourceHandle:
         if process.ended is None:
             kill_all(tree_of(lambda: (process.pid,)), limit_ms=1_000)
         self._reap(process)
+
+    def _reap_abandoned(self) -> None:
+        """Reap finished helpers such as backups, which would otherwise keep a pid and a descriptor each."""
+        with self._lock:
+            abandoned = [process for process in self._processes.values() if process.is_abandoned]
+        if not abandoned:
+            return
+        sessions = {process.session for process in list_processes().values() if not process.dead}
+        for process in abandoned:
+            if process.pid not in sessions and process.pidfd not in self._fds:
+                self._reap(process)
 
     def _reap(self, process: ManagedProcess) -> None:
         """Reap a process and stop tracking it, unless it is still running."""

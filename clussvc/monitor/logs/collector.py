@@ -139,8 +139,8 @@ class LogCollector:
                 self._waiting.add(resource)
         for resource in self._closed.copy():
             self._release(resource)
-        if self._unpruned_bytes >= PRUNE_EVERY_BYTES or time.monotonic() - self._pruned_at_s > PRUNE_EVERY_S:
-            self._unpruned_bytes, self._pruned_at_s = 0, time.monotonic()
+        if self._unpruned_bytes >= PRUNE_EVERY_BYTES or abs(time.time() - self._pruned_at_s) > PRUNE_EVERY_S:
+            self._unpruned_bytes, self._pruned_at_s = 0, time.time()
             with contextlib.suppress(OSError):
                 store.prune(self._store, store.NODE_BYTES_MAX - PRUNE_EVERY_BYTES)
 

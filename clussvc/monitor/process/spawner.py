@@ -4,8 +4,9 @@ One thread that lives as long as the monitor forks all of them, because the pare
 thread. setpriv(1) sets that signal. Without setpriv, the processes of a killed monitor run until the next monitor
 starts.
 
-A process started here is not reaped until its resource is terminated. While the zombie holds its pid, no unrelated
-session can get that id, so the session id still identifies the process's descendants.
+A process started here is not reaped when it exits. While the zombie holds its pid, no unrelated process can get that
+id, so the resource type can still signal it, and the session id still identifies the process's descendants. It is
+reaped when its resource is terminated, or at a later start once neither needs the id.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import shutil
 import signal
 import subprocess
 import threading
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import IO, Any, Final, TypeAlias
@@ -44,6 +46,19 @@ class ManagedProcess:
         self.pid = popen.pid
         self.argv = tuple(argv)
         self.pidfd = pidfd_open(popen.pid)
+        self._lent: weakref.ref[ManagedProcess] | None = None
+
+    def lend(self) -> ManagedProcess:
+        """Return a second object with the same state for the resource type. Its lifetime decides ``is_abandoned``."""
+        lent = object.__new__(ManagedProcess)
+        lent.__dict__ = self.__dict__
+        self._lent = weakref.ref(lent)
+        return lent
+
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether the process has exited, and the resource type no longer refers to it."""
+        return self._lent is not None and self._lent() is None and self.ended is not None
 
     @property
     def ended(self) -> int | None:

@@ -64,3 +64,24 @@ def online(resource):
 """)
     reported = driver.online(spec("s", "Generic Script", ScriptFilepath=str(script)))
     assert ResourceState.ONLINE is reported.state, reported
+
+
+def test_finished_helpers_do_not_pile_up_while_the_resource_runs(driver: Driver, tmp_path: Path) -> None:
+    """A pid stays reserved only while the script could signal it, or while it identifies a session."""
+    script = tmp_path / "script.py"
+    script.write_text(f"""{ALIVE}
+import os
+def online(resource):
+    def finished(command):
+        process = resource.start_process(["sh", "-c", command], essential=False)
+        assert process.wait(20_000) == 0
+        return process
+    held = finished("true")
+    leader = finished("sleep 1000 &").pid
+    dropped = [finished("true").pid for _ in range(3)]
+    finished("true")
+    left = [pid for pid in (held.pid, leader, *dropped) if os.path.exists(f"/proc/{{pid}}")]
+    assert left == [held.pid, leader], left
+""")
+    reported = driver.online(spec("s", "Generic Script", ScriptFilepath=str(script)))
+    assert ResourceState.ONLINE is reported.state, reported
