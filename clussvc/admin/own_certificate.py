@@ -45,12 +45,15 @@ def expiry_ms_of(certificate: str) -> int:
 def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
     """Renew the certificate in the directory if it is due, with one that ``request_renewal`` gets from the cluster.
 
-    Renewal is also due if the ``node`` certificate (DER) was issued by a newer certificate authority. Returns a warning
-    if the certificate expires soon and could not be renewed, and otherwise an empty string.
+    Renewal is also due if the ``node`` certificate (DER) was issued by a newer certificate authority, or if the copy
+    of the CA certificate is due. Returns a warning if the certificate expires soon and could not be renewed, and
+    otherwise an empty string.
     """
     end = expiry_of(directory)
     left = end - datetime.now(UTC)
-    is_behind = bool(node) and not _issued_by_all((directory / AUTHORITY).read_bytes(), node)
+    authority = (directory / AUTHORITY).read_bytes()
+    is_rotated = bool(node) and not _issued_by_all(authority, node)
+    is_behind = is_rotated or _expiry(authority) - datetime.now(UTC) < RENEW_BELOW
     if left >= RENEW_BELOW and not is_behind:
         return ""
     try:

@@ -171,6 +171,7 @@ VALIDATION: Final = {
     "disk-low sync-time": "The free space of a data directory is low, and the time of a sync in it.",
     "reservations": "Whether a disk supports persistent reservations.",
     "certificate-expiry": "When a certificate expires.",
+    "token-expiry": "An API token expires within two weeks.",
     "service-warning host-warning": "Any other warning of a node's service, or about its machine.",
     "port-in-use releases-differ no-common-network disk-visibility": (
         "Checks of machines that are not nodes yet (--hosts)."

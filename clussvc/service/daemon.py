@@ -87,7 +87,7 @@ from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
 from clussvc.model.quorum import Quorum
-from clussvc.model.records import HistoryEntry
+from clussvc.model.records import Author, HistoryEntry
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
 from clussvc.monitor.client.connection import MonitorClient
@@ -476,6 +476,8 @@ class ClusterService(Runtime):
             use=lambda _: self._use_keys(self._keys.read()),
             lock=self._keys.lock,
             warn=self._warn_of_certificate,
+            announce=lambda message: self._backend.audit("certificate", message, Author(), warning=True),
+            console_certificate=lambda: self._core.config.setting("ConsoleCertificate") if self._core.config else "",
         )
 
     def _open_keys(self) -> None:
@@ -1104,6 +1106,7 @@ class ClusterService(Runtime):
             self._logs.problem if self._rollback.reverted_reason or self._lost_log else "",
             self._announcer.problem,
             self._metrics.problem,
+            self._certificates.problem,
         )
         missing += self._notifier.problems(self._core.config) if self._core.config is not None else ()
         missing += self._connections.problems()

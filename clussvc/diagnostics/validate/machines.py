@@ -15,6 +15,7 @@ from clussvc.model.settings import Timing
 FREE_MB_MIN: Final = 500
 CLOCK_MS_MAX: Final = 1_000
 CERTIFICATE_MS_MIN: Final = 60 * 86_400_000
+TOKEN_MS_MIN: Final = 14 * 86_400_000
 
 
 def machine_findings(name: str, facts: Mapping[str, Any], timing: Timing) -> Iterator[Problem]:
@@ -85,3 +86,12 @@ def certificate_findings(config: Config, certificates: Mapping[str, str], now_ms
             yield subject.warning("certificate-expiry", summary, remedy)
         else:
             yield subject.passed("certificate-expiry", summary)
+
+
+def token_findings(config: Config, now_ms: int) -> Iterator[Problem]:
+    """Report API tokens that are about to expire. They are not named, because only administrators may list them."""
+    ends_ms = [token.expires_ms for token in config.api_tokens if 0 <= token.expires_ms - now_ms < TOKEN_MS_MIN]
+    if ends_ms:
+        summary = f"An API token expires on {stamp(min(ends_ms))[:10]}"
+        remedy = "Find it in the list of tokens, give its user a new one, and revoke it."
+        yield Subject("certificates", "cluster", config.name).warning("token-expiry", summary, remedy)

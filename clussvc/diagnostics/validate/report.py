@@ -73,6 +73,7 @@ def _check_cluster(snapshot: Snapshot) -> Iterator[Problem]:
     config, probes = snapshot.config, snapshot.probes
     yield from machines.node_findings(config, probes.machines)
     yield from machines.certificate_findings(config, probes.certificates, snapshot.now_ms)
+    yield from machines.token_findings(config, snapshot.now_ms)
     yield from timing_findings(config, probes.machines)
     yield from link_timer_findings(config, probes.machines)
     yield from redundancy.fencing_findings(config, probes.machines)

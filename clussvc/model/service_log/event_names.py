@@ -9,7 +9,7 @@ from typing import Final
 
 HISTORY: Final = {
     "audit.backup": "A backup with all keys and secrets was made.",
-    "audit.certificate": "A client certificate was issued or renewed.",
+    "audit.certificate": "A client certificate was issued or renewed, or the CA certificate was renewed.",
     "audit.force_quorum": "Another quorum was chosen on a node that was started with fixquorum.",
     "audit.console_link audit.join_token": "A sign-in link or a join token was issued.",
     "audit.database-job audit.domain-job audit.resource-job": (

@@ -19,7 +19,6 @@ import datetime
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
-from itertools import chain, repeat
 from pathlib import Path
 from typing import Final
 
@@ -28,6 +27,7 @@ import structlog
 from clussvc.comms.authority import VALID_DAYS, Authority, KeyPair, certificates_in, expiry_of, today
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
+from clussvc.service.pki.console_certificate import console_certificate_problem
 
 RENEW_BELOW: Final = datetime.timedelta(days=VALID_DAYS // 3)
 """Remaining validity below which a certificate is renewed. It is more than three years, which leaves time to find
@@ -35,8 +35,10 @@ whatever prevents a renewal.
 """
 
 WARN_BELOW: Final = datetime.timedelta(days=365)
-CHECK_INTERVAL_S: Final = 6 * 3600.0
-SECOND_CHECK_S: Final = 60.0
+POLL_S: Final = 20.0
+CHECK_INTERVAL: Final = datetime.timedelta(hours=6)
+"""It is measured by the date, which also advances while a machine is suspended or when its clock is set."""
+SECOND_CHECK: Final = datetime.timedelta(minutes=1)
 """Delay of the second check. The first runs at start-up, before the node has found its peers."""
 
 log = structlog.get_logger()
@@ -54,12 +56,15 @@ class CertificateManager:
         may_renew_authority: Callable[[], bool],
         use: Callable[[Authority], None],
         warn: Callable[[str], None],
+        announce: Callable[[str], None],
+        console_certificate: Callable[[], str],
         lock: AbstractContextManager[object] | None = None,
     ) -> None:
         """``query_peers`` returns the CA certificates (PEM) of the other members. ``may_renew_authority`` returns
         whether this node should renew the CA certificate now. ``use`` is called after the files have changed. ``warn``
-        reports a certificate that expires soon although it should have been renewed. ``lock`` is held while files
-        change.
+        reports a certificate that expires soon although it should have been renewed. ``announce`` reports that this
+        node has renewed the CA certificate. ``console_certificate`` returns the value of that setting. ``lock`` is
+        held while files change.
         """
         self._lock = lock or threading.Lock()
         self.authority = authority
@@ -68,6 +73,12 @@ class CertificateManager:
         self._may_renew_authority = may_renew_authority
         self._use = use
         self._warn = warn
+        self._announce = announce
+        self._console_certificate = console_certificate
+        self.problem = ""
+        """A warning about a certificate that the administrator has to renew."""
+        self._checked: datetime.datetime | None = None
+        self._pause = SECOND_CHECK
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name="certificates", daemon=True)
 
@@ -103,15 +114,26 @@ class CertificateManager:
                 )
                 self._warn(f"the certificate of the {whose} expires on {end:%Y-%m-%d}: {reason}")
 
-    def _run(self) -> None:
-        for pause_s in chain((0.0, SECOND_CHECK_S), repeat(CHECK_INTERVAL_S)):
-            if self._stopping.wait(pause_s):
+    def poll(self, now: datetime.datetime) -> None:
+        """Update ``problem``, and run the check if it is due."""
+        self.problem = console_certificate_problem(self._console_certificate(), now)
+        if self._checked is not None:
+            if abs(now - self._checked) < self._pause:
                 return
+            self._pause = CHECK_INTERVAL
+        self._checked = now
+        self.check()
+        if WARN_BELOW < expiry_of(self.authority.pair.certificate) - now < RENEW_BELOW:
+            self._pause = SECOND_CHECK  # The coordinator is about to renew it, and join tokens name the new one.
+
+    def _run(self) -> None:
+        while not self._stopping.is_set():
             try:
-                self.check()
+                self.poll(datetime.datetime.now(datetime.UTC))
             except (ClusterError, OSError) as error:
                 # The files are unreadable at the moment; nothing depends on them before the next check.
                 log.warning("certificate.not-seen", because=str(error))
+            self._stopping.wait(POLL_S)
 
     def _update_authority(self, others: Iterable[bytes]) -> bool:
         """Adopt the newest CA certificate of any node, or renew it. Returns whether it has changed."""
@@ -120,7 +142,8 @@ class CertificateManager:
             if self.authority.is_succeeded_by(known):
                 pair = KeyPair(certificate=known, key=self.authority.pair.key)
                 self.authority = Authority(cluster_id=self.authority.cluster_id, pair=pair)
-        if _due(self.authority.pair.certificate) and self._may_renew_authority():
+        renews = _due(self.authority.pair.certificate) and self._may_renew_authority()
+        if renews:
             self.authority = self.authority.renewed()
         if self.authority is before:
             return False
@@ -130,6 +153,11 @@ class CertificateManager:
             self.authority = before
             raise
         log.info("certificate.renewed", whose="authority", ends=str(self.expiry_dates()["authority"].date()))
+        if renews:
+            self._announce(
+                f"The CA certificate was renewed. Before {expiry_of(before.pair.certificate):%Y-%m-%d}, copy "
+                f"{self._keys / 'ca.pem'} to the browsers and HTTP clients that trust the old one."
+            )
         return True
 
     def _renew_own(self) -> bool:

@@ -55,3 +55,15 @@ def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, expiring: Path, 
     assert client.call("Cluster", "status")["name"] == "DEMO"
     assert f"expires on {SOON:%Y-%m-%d}" in client.notes[0]
     assert "cluster certificate create" in client.notes[0]
+
+
+def test_connecting_replaces_an_old_copy_of_the_ca(place: AdminFixture, remote: Remote, monkeypatch) -> None:
+    """A certificate from the cluster's sixth year outlives the CA certificate beside it, which curl then rejects."""
+    directory = place.administrator("operator")
+    monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
+    (directory / "ca.pem").write_bytes(place.authority.renewed().pair.certificate)
+    monkeypatch.undo()
+    place.access.renewed = lambda old: {"certificate": old, "ca": place.authority.pair.certificate.decode()}
+    remote(directory)
+
+    assert (directory / "ca.pem").read_bytes() == place.authority.pair.certificate

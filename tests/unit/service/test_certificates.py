@@ -38,6 +38,8 @@ class Place:
         self.others: list[bytes] = []
         self.used: list[Authority] = []
         self.warnings: list[str] = []
+        self.announced: list[str] = []
+        self.console_certificate = ""
         self.coordinates = coordinates
         self.keeper = CertificateManager(
             folder,
@@ -46,6 +48,8 @@ class Place:
             may_renew_authority=lambda: self.coordinates,
             use=self.used.append,
             warn=self.warnings.append,
+            announce=self.announced.append,
+            console_certificate=lambda: self.console_certificate,
         )
 
     def files(self) -> dict[str, bytes]:
@@ -132,6 +136,8 @@ def test_all_nodes_converge_on_one_ca_certificate(tmp_path: Path, authority: Aut
     second.keeper.check()
 
     assert second.files()["ca.pem"] == first.files()["ca.pem"] != authority.pair.certificate
+    (announcement,) = first.announced + second.announced
+    assert f"Before {expiry_of(authority.pair.certificate):%Y-%m-%d}, copy {first.folder}/ca.pem" in announcement
 
 
 def test_an_approaching_expiry_is_reported(tmp_path: Path, authority: Authority, monkeypatch) -> None:
@@ -143,3 +149,57 @@ def test_an_approaching_expiry_is_reported(tmp_path: Path, authority: Authority,
     assert len(place.warnings) == 1
     assert "authority expires on" in place.warnings[0]
     assert "upgrade finish" in place.warnings[0]
+
+
+def test_checks_follow_the_date(tmp_path: Path, authority: Authority, monkeypatch) -> None:
+    """The second check follows after a minute, and a clock that is set either way causes one at once."""
+    place = Place(tmp_path / "1", authority, 1)
+    set_date(monkeypatch, FOUNDED + 9.5 * YEAR)  # Every check now warns.
+    checks = []
+    for minutes in (0, 0.5, 1, 300, 361, 500_000, 0):
+        place.keeper.poll(FOUNDED + timedelta(minutes=minutes))
+        checks.append(len(place.warnings))
+
+    assert checks == [1, 1, 2, 2, 3, 4, 5]
+
+
+def test_a_renewed_ca_is_adopted_within_a_minute(tmp_path: Path, authority: Authority, monkeypatch) -> None:
+    place = Place(tmp_path / "1", authority, 1)
+    place.keeper.poll(FOUNDED)
+    due = FOUNDED + 7 * YEAR
+    set_date(monkeypatch, due)
+    place.keeper.poll(due)
+    place.others = [authority.renewed().pair.certificate]
+    place.keeper.poll(due + timedelta(minutes=1))
+
+    assert [place.files()["ca.pem"]] == place.others
+
+
+def test_a_node_that_was_off_until_all_had_expired_returns(tmp_path: Path, authority: Authority, monkeypatch) -> None:
+    set_date(monkeypatch, FOUNDED - 11 * YEAR)
+    expired = authority.renewed()
+    away = Place(tmp_path / "1", expired, 1)
+    running = Place(tmp_path / "2", expired, 2, coordinates=True)
+    set_date(monkeypatch, FOUNDED)
+    running.keeper.check()
+    assert shake_hands(running, away).node_id == 2
+    away.others = [running.files()["ca.pem"]]
+    away.keeper.check()
+
+    assert shake_hands(running, away, dates=True).node_id == 2
+
+
+def test_an_expiring_console_certificate_is_reported(tmp_path: Path, authority: Authority) -> None:
+    place = Place(tmp_path / "1", authority, 1)
+    file = tmp_path / "console.pem"
+    file.write_bytes(authority.pair.key + authority.pair.certificate)
+    place.console_certificate = str(file)
+    end = expiry_of(authority.pair.certificate)
+    place.keeper.poll(end - timedelta(days=15))
+    assert not place.keeper.problem
+    place.keeper.poll(end - timedelta(days=13))
+    assert f"expires on {end:%Y-%m-%d}; replace {file}" in place.keeper.problem
+    file.write_bytes(authority.issue_administrator(name="new", role="operator", now=end).certificate)
+    place.keeper.poll(end)
+
+    assert not place.keeper.problem
