@@ -10,7 +10,7 @@ from clussvc.comms.authority import expiry_of
 from cluster_cli.lab.lab import Node
 from cluster_cli.lab.private_dirs import SHARED
 
-SHORT_LIVED: Final = 10
+SHORT_LIVED: Final = 5
 CURL_UNTRUSTED_SERVER: Final = 60
 
 

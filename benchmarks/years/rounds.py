@@ -13,9 +13,9 @@ from benchmarks.years.setting import STEP_TIMEOUT_S, Setting
 from cluster_cli.lab.lab import Node, eventually
 
 MOVING: Final = ("WEB", "PG", "MARIA")
-CHANGES: Final = 1_000
+CHANGES: Final = 500
 BATCH: Final = 500
-PROGRAMS: Final = 5
+PROGRAMS: Final = 3
 DAY_S: Final = 86_400
 CLOCK_QUERIES: Final = {"PG": "select extract(epoch from now())", "MARIA": "select unix_timestamp()"}
 

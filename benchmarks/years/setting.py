@@ -122,6 +122,7 @@ class Setting:
 def create_groups(setting: Setting) -> None:
     """Form the cluster, and start all groups."""
     setting.cluster.form(LONG_LEASE)
+    setting.cluster.command("/priv", "AllowCheckTimeouts=1")  # A busy host starves the checks of properties.
     setting.command("api", "enable")
     for group, template in (("PG", "postgresql-ha"), ("MARIA", "mariadb-ha")):
         setting.command("group", "create", group, "--template", template, f"address={ADDRESSES[group]}/24")
