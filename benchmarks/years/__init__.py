@@ -1,1 +1,1 @@
-"""Ten years in half an hour: equal rounds of work on a cluster whose date advances by a year in each."""
+"""Ageing benchmark: equal rounds of work on a cluster whose date advances by a year in each."""
