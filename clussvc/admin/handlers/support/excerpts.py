@@ -120,8 +120,8 @@ class ExcerptReader:
         only = Retained(objects=objects, before=cursor + 1, is_quoted=False)
         states = self.newest(replace(only, names=(STATE,)), after=cursor - 1)
         health = self.newest(replace(only, names=(FARM_HEALTH,)), PAGE)
-        farms = {entry.record.object: entry.record.because for entry in health}
-        return all(is_settled(state.record) for state in states) and FARM_FAILED not in farms.values()
+        has_failed = {entry.record.object: entry.record.because == FARM_FAILED for entry in health}
+        return all(is_settled(state.record) for state in states) and not any(has_failed.values())
 
     def _context(self, cursor: int) -> list[HistoryEntry]:
         return self.newest(Retained(names=_CONTEXT, before=cursor), PAGE)
