@@ -11,8 +11,11 @@ on a busy host the reported CPU seconds are more meaningful than the elapsed tim
 | create | the first batch | the response to the last batch |
 | online | ``cluster group * /online`` | every resource has its file, and the cluster reports all as Online |
 | move | one request that moves all groups of a node | the same |
+| drain | ``cluster node drain`` | the same |
 | crash | a node's port is down and all its processes are killed | it is declared down; then as above |
 | idle | 20 s without activity | CPU time per node |
+
+``--times 10`` compares creation, start, drain and crash with those of a cluster that has ten times as much.
 """
 
 from __future__ import annotations
@@ -45,6 +48,13 @@ SETTLE_S: Final = 40.0
 """Time after which the processes that check new resources (about 16 MiB each) have exited."""
 IDLE_S: Final = 20.0
 POLL_S: Final = 0.02
+COMPARED: Final = (
+    ("create", "answered_s"),
+    ("online", "online_s"),
+    ("drain", "online_s"),
+    ("crash", "online_s"),
+    ("crash", "after_detection_s"),
+)
 
 
 class Bulk:
@@ -94,6 +104,14 @@ class Bulk:
             client.change("Node", "resume", leaver.name)
             back = [(*change, leaver.name) for change in away]
             self._timed("move_back", lambda: _in_batches(client, back), lambda: self._moved(client, leaver, held))
+
+    def drain(self) -> None:
+        """Drain the first node, and resume it without moving the groups back."""
+        leaver = self.cluster.lab[1]
+        with self._client() as client:
+            words = ("node", leaver.name, "/drain", f"/wait:{STEP_TIMEOUT_S:.0f}")
+            self._timed("drain", lambda: self.cluster.command(*words), lambda: self._moved(client, leaver, 0))
+            client.change("Node", "resume", leaver.name)
 
     def crash(self) -> None:
         """Crash the last node that is not the coordinator."""
@@ -247,7 +265,7 @@ def measure(arguments: argparse.Namespace) -> dict[str, Any]:
                 getattr(bulk, step)()
             if "idle" in arguments.steps:
                 bulk.idle("loaded")
-            for step in ("move", "crash"):
+            for step in ("move", "drain", "crash"):
                 if step in arguments.steps:
                     getattr(bulk, step)()
         finally:
@@ -261,7 +279,7 @@ def tables(result: dict[str, Any], arguments: argparse.Namespace) -> Iterator[Ta
     """Yield the result tables."""
     title = f"{arguments.resources} resources, {arguments.groups} groups, {arguments.nodes} nodes, {arguments.profile}"
     steps = Table("step", "answered s", "started s", "online s", "CPU s, all nodes", title=title)
-    for name in ("create", "online", "move", "move_back", "crash"):
+    for name in ("create", "online", "move", "move_back", "drain", "crash"):
         if name in result:
             found = result[name]
             figures = [found.get(key, "") for key in ("answered_s", "started_s", "online_s", "cpu_total_s")]
@@ -283,6 +301,24 @@ def tables(result: dict[str, Any], arguments: argparse.Namespace) -> Iterator[Ta
     yield idle
 
 
+def compare_sizes(arguments: argparse.Namespace) -> Table:
+    """Measure the small cluster before and after the large one, and return the ratios to the mean."""
+
+    def run(factor: int) -> dict[str, Any]:
+        size = {"resources": factor * arguments.resources, "groups": factor * arguments.groups}
+        return measure(argparse.Namespace(**{**vars(arguments), **size, "steps": ["drain", "crash"]}))
+
+    before = run(1)
+    large = run(arguments.times)
+    after = run(1)
+    table = Table("step", "small s", "large s", "ratio", title=f"{arguments.times} times {arguments.resources}")
+    for step, end in COMPARED:
+        small_s = (before[step][end] + after[step][end]) / 2
+        large_s = large[step][end]
+        table.add_row(f"{step} ({end})", f"{small_s:.2f}", f"{large_s:.2f}", f"{large_s / small_s:.1f}")
+    return table
+
+
 def main() -> int:
     """Run the benchmark, print the results and save them."""
     parser = argparse.ArgumentParser(prog="bulk", description="Measure a cluster with many resources.")
@@ -293,7 +329,11 @@ def main() -> int:
     parser.add_argument("--steps", type=lambda text: text.split(","), default=["idle", "move", "crash"])
     parser.add_argument("--keep-logs", type=Path, help="directory in which to save the service logs")
     parser.add_argument("--output", type=Path)
+    parser.add_argument("--times", type=int, help="compare with a cluster that is this many times as large")
     arguments = parser.parse_args()
+    if arguments.times:
+        Console().print(compare_sizes(arguments))
+        return 0
     result = measure(arguments)
     console = Console()
     for table in tables(result, arguments):
