@@ -55,8 +55,7 @@ def _await_checks(patch: PatchRun, excused: Collection[str] | None) -> Mapping[s
     """Return the failing checks once the node answers and all of them are excused. None excuses any."""
     node = patch.node
     wait_s = WAIT_AFTER_REBOOT_S if Action.REBOOT in patch.turn.done else WAIT_S
-    limit_s = min(wait_s, patch.limits.health_timeout_s)
-    until_s = patch.run.now_s() + limit_s
+    began_s = patch.run.now_s()
     while True:
         answer = patch.run.call(api.patch.readiness(node))
         problems = [
@@ -64,11 +63,13 @@ def _await_checks(patch: PatchRun, excused: Collection[str] | None) -> Mapping[s
             for resource, reason in answer["unready"].items()
             if excused is not None and _digest(resource) not in excused
         ]
+        limit_s = min(wait_s, patch.limits.health_timeout_s)
         if answer["silent"]:
+            limit_s = patch.limits.health_timeout_s  # On a busy node, one unanswered query takes all of WAIT_S.
             problems.append(f"The readiness of {node} could not be checked: {answer['silent']}.")
         if not problems:
             return answer["unready"]
-        if patch.run.now_s() >= until_s:
+        if patch.run.now_s() >= began_s + limit_s:
             raise Failed(Win32.INVALID_STATE, joined(problems), "node-not-recovered")
         patch.announce_wait(limit_s, f"for its readiness checks. {problems[0].rstrip('.')}")
         patch.run.sleep(POLL_INTERVAL_S)

@@ -3,6 +3,7 @@
 import pytest
 
 from clussvc import api
+from clussvc.patching.operations.readiness import POLL_INTERVAL_S, WAIT_S
 from tests.operations.test_patching import Patching, outcomes
 
 DAMAGE = {"SQL Primary": ["/mnt/app/run is not executable"]}
@@ -61,3 +62,19 @@ def test_a_mount_may_return_late(world):
             world.machines.unready.clear()
 
     assert world.finish(world.send(api.patch.run(["NODE2"]))["number"], mount)["status"] == "succeeded"
+
+
+def test_a_busy_node_has_the_whole_health_timeout_to_answer(monkeypatch):
+    world = Patching()
+    inquire = world.access.inquire
+    timeouts = iter(range(int(2 * WAIT_S / POLL_INTERVAL_S)))
+
+    def while_busy(question, nodes=()):
+        if question["topic"] == "ready" and not question["groups"] and next(timeouts, None) is not None:
+            return {node: {"silent": "no reply"} for node in nodes}
+        return inquire(question, nodes)
+
+    monkeypatch.setattr(world.access, "inquire", while_busy)
+
+    report = world.patch(["NODE2"], PatchHealthTimeout="5min")
+    assert report["status"] == "succeeded", report["error"]
