@@ -1,4 +1,4 @@
-"""Commands and a node's start with a full event history. Run ``python -m benchmarks.full_history`` as root.
+"""Commands and a start with a full event history. Run ``python -m benchmarks.years.full_history`` as root.
 
 A cluster of one node runs the groups APP and BUSY. It is restarted with three databases in turn, so that a change of
 load affects all alike. One has only the cluster's own events. The others have received 120,000 events over 400 days,
