@@ -420,6 +420,8 @@ class RaftNode:
         """
         if self._failure.error is not None or self._closed or self._inbox or not self._proposals.idle:
             return
+        if self._is_slow_to_replay():
+            return  # Only a step compacts the journal.
         guard = self._guard
         applied = self._raft.raftLastApplied == self._journal.last_index and not self.awaits_space
         if applied and guard.idle and not (guard.reverted or guard.delays_commit or self._members.changing):
@@ -644,6 +646,9 @@ class RaftNode:
         self._applied += 0 if retired else 1
         return result
 
+    def _is_slow_to_replay(self) -> bool:
+        return self._replay_cost.awaits_quiet() and self._raft.raftLastApplied - self._journal.first_index >= 3
+
     def _compact_if_due(self) -> None:
         if self._journal.compaction_failed:
             self._journal.compaction_failed, self._compact_from_s = False, self._now_s() + COMPACTION_RETRY_S
@@ -651,7 +656,7 @@ class RaftNode:
             return
         settled = self._raft.raftLastApplied - self._journal.first_index
         is_large = settled >= 10 and self._journal.size_bytes > self._settings.compaction_bytes
-        is_slow = settled >= 3 and self._replay_cost.needs_snapshot(self._now_s())
+        is_slow = self._is_slow_to_replay() and self._replay_cost.needs_snapshot(self._now_s())
         if settled >= self._settings.compaction_entries or is_large or is_slow:
             self._raft.forceLogCompaction()
 

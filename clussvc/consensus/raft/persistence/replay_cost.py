@@ -32,6 +32,10 @@ class ReplayCost:
         self._spent_s = 0.0
         self._limit_s = max(REPLAY_S_MAX, SNAPSHOT_FACTOR * snapshot_s)
 
+    def awaits_quiet(self) -> bool:
+        """Return whether a snapshot is due as soon as the commands pause."""
+        return self._spent_s >= self._limit_s
+
     def needs_snapshot(self, now_s: float) -> bool:
         """Return whether the journal should be compacted now."""
         is_quiet = now_s - self._last_command_s >= QUIET_S
