@@ -67,6 +67,8 @@ class HostProcess:
         self._leaving = False
         self._events: deque[dict[str, Any]] = deque(maxlen=EVENTS_MAX)
         self._events_seen = 0
+        self._events_logged = 0
+        """The newest event that the service has confirmed. The service forgets it when it restarts in place."""
         self._host: NlbHost | None = None
         self._facts_error = ""
         self._fatal: ClusterError | None = None
@@ -209,9 +211,7 @@ class HostProcess:
             case "peer":
                 self._require_host().record_peer(request["node"], request["status"])
             case "notes":
-                after = request.get("after")
-                notes = [one for one in self._events if isinstance(after, int) and one["number"] > after]
-                return {"notes": notes, "wants_facts": self._host is not None and self._host.resumption.wants_facts}
+                return self._unlogged_events(request.get("after"))
             case "roster":
                 return {"roster": asdict(self._require_host().exchange_roster(Roster(**request["roster"])))}
             case "drain":
@@ -261,6 +261,14 @@ class HostProcess:
             reason = self._facts_error or "the service has not sent the host its configuration yet"
             raise ClusterError("no-facts", reason, retryable=True)
         return self._host
+
+    def _unlogged_events(self, after: object) -> dict[str, Any]:
+        notes = []
+        if isinstance(after, int):
+            self._events_logged = max(self._events_logged, min(after, self._events_seen))
+            notes = [event for event in self._events if event["number"] > self._events_logged]
+        wants_facts = self._host is not None and self._host.resumption.wants_facts
+        return {"notes": notes, "logged": self._events_logged, "wants_facts": wants_facts}
 
     def _log_event(self, event_id: int, text: str) -> None:
         """Record an event for ``nlb display`` and the resource's log."""

@@ -14,6 +14,7 @@ import functools
 import hashlib
 import operator
 import threading
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -183,6 +184,7 @@ class NlbHostManager:
         self._hosts: dict[ResourceId, _HostConnection] = {}
         self._last_logged: dict[ResourceId, object] = {}
         """The newest logged event of each host. It outlives the connection, which ends with a suspension."""
+        self._started_ms = time.time_ns() // 1_000_000
         self._relays: dict[ResourceId, ClaimRelay] = {}
         self._thread = threading.Thread(target=self._run, name="balancers", daemon=True)
 
@@ -305,7 +307,9 @@ class NlbHostManager:
         due = False
         for resource, host in list(self._hosts.items()):
             try:
-                answer = host.connection.request({"ask": "notes", "after": host.last_event})
+                answer = self._copy_events(resource, host)
+                if answer.get("notes"):
+                    answer = self._copy_events(resource, host)  # This request confirms them.
             except ClusterError:
                 # The process may be frozen, and its late reply would be taken for that to the next request.
                 self._hosts.pop(resource).connection.close()
@@ -313,12 +317,24 @@ class NlbHostManager:
                 continue
             if answer.get("wants_facts"):
                 host.facts, due = {}, True
-            notes, logged = answer.get("notes", []), self._last_logged.get(resource)
-            for note in notes[notes.index(logged) + 1 if logged in notes else 0 :]:
-                log.info("balancer.note", resource=resource, event_id=note["id"], message=note["text"])
-            if notes:
-                host.last_event, self._last_logged[resource] = int(notes[-1]["number"]), notes[-1]
         return due
+
+    def _copy_events(self, resource: ResourceId, host: _HostConnection) -> Mapping[str, Any]:
+        """Log the new events of one host, and return its reply. Raises ClusterError."""
+        answer = host.connection.request({"ask": "notes", "after": host.last_event})
+        notes = answer.get("notes", [])
+        if not notes:
+            return answer
+        logged = self._last_logged.get(resource)
+        unlogged = notes[notes.index(logged) + 1 :] if logged in notes else notes
+        if logged is None and "logged" not in answer:
+            # A host of release 0.4.0 also sends what the service has logged before its restart in place.
+            unlogged = [note for note in notes if note["at_ms"] >= self._started_ms]
+        for note in unlogged:
+            log.info("balancer.note", resource=resource, event_id=note["id"], message=note["text"])
+        host.last_event = int(notes[-1]["number"])
+        self._last_logged[resource] = notes[-1]
+        return answer
 
     def _push_all(self) -> bool:
         """Bring every host on this node up to date. Return False if one must be retried."""

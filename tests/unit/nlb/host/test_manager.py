@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import socket
 import threading
 from collections.abc import Iterator
@@ -14,6 +15,7 @@ from typing import Any
 from unittest import mock
 
 import pytest
+from structlog.testing import capture_logs
 
 from clussvc.admin.client import connect
 from clussvc.admin.server import AdminServer
@@ -24,7 +26,8 @@ from clussvc.model.settings import PROFILES
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import with_profile
 from clussvc.nlb.host import control_socket
-from clussvc.nlb.host.manager import NlbHostManager, facts_of, local_nlb_resources
+from clussvc.nlb.host.main import HostProcess
+from clussvc.nlb.host.manager import NlbHostManager, _HostConnection, facts_of, local_nlb_resources
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
 
@@ -258,3 +261,32 @@ def test_malformed_or_overlong_reply_counts_as_no_host(access: FakeAccess, tmp_p
         thread.join()
         listening.close()
         assert "balancer-not-here" == problem.value.code
+
+
+@pytest.fixture
+def process(tmp_path: Path) -> Iterator[HostProcess]:
+    made = HostProcess(ResourceId("nlb"), "lo", tmp_path)
+    yield made
+    for opened in (made._selector, made._listening, made._changes):
+        opened.close()
+    os.close(made._wake)
+    os.close(made._woken)
+
+
+def logged_by_new_service(request: Any, directory: Path) -> list[str]:
+    manager = NlbHostManager(FakeAccess(), directory, SECRET, SimpleNamespace())
+    manager._hosts[ResourceId("nlb")] = _HostConnection(SimpleNamespace(request=request), {}, 0, "")
+    with capture_logs() as lines:
+        manager._collect_events()
+    return [line["message"] for line in lines]
+
+
+def test_a_restart_in_place_neither_repeats_nor_loses_events(process: HostProcess, tmp_path: Path) -> None:
+    for text in ("before the restart", "during the restart"):
+        process._log_event(5, text)
+        assert [text] == logged_by_new_service(process._reply_to, tmp_path)
+
+
+def test_the_old_events_of_a_host_of_an_earlier_release_are_skipped(tmp_path: Path) -> None:
+    notes = [{"number": 1, "at_ms": 1, "id": 5, "text": "old"}, {"number": 2, "at_ms": 2**60, "id": 5, "text": "new"}]
+    assert ["new"] == logged_by_new_service(lambda request: {"notes": notes[request["after"] :]}, tmp_path)
