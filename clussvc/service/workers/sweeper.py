@@ -68,9 +68,9 @@ class Sweeper:
             return  # A deployment may be preparing resources that do not exist yet.
         if config is self._swept and not self._unused:
             return
-        self._swept = config
         resources = {key.partition(INSTANCE_SIGN)[0] for key in (*config.resources, *config.deleted)}
         unused = set(_unused_paths(self._run, resources))
+        self._swept = config
         confirmed = unused & self._unused
         self._unused = unused - confirmed
         for path in confirmed:
@@ -118,3 +118,5 @@ def _remove(path: Path) -> None:
         path.unlink(missing_ok=True)
     except IsADirectoryError:
         shutil.rmtree(path, ignore_errors=True)
+    except OSError as error:
+        log.warning("sweep.failed", because=str(error))

@@ -87,3 +87,19 @@ def test_the_newest_logs_and_file_records_of_deleted_resources_stay(tmp_path):
     removed = set(tmp_path.rglob("*")) - sweep_twice(tmp_path)
 
     assert {f"{GONE}.log", "APP2"} == {path.name for path in removed}
+
+
+def test_a_file_that_cannot_be_removed_does_not_keep_the_others(tmp_path, monkeypatch):
+    stuck = tmp_path / f"{GONE}.metrics"
+    needed = use(tmp_path, LIVE)
+    use(tmp_path, GONE)
+    write(stuck)
+    unlink = os.unlink
+
+    def refuse(path, **options):
+        if path == stuck:
+            raise PermissionError(path)
+        unlink(path, **options)
+
+    monkeypatch.setattr(os, "unlink", refuse)
+    assert needed | {stuck} == sweep_twice(tmp_path)
