@@ -29,7 +29,7 @@ from clussvc.membership.links.description import NodeLabel, describe_clone
 from clussvc.membership.links.history import LinkHistory
 from clussvc.membership.links.matrix import lost_after_ms
 from clussvc.membership.links.working_set import settle_ms
-from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum
+from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum, report_after_ms
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Severity
@@ -61,6 +61,11 @@ class HealthSupervisor:
         """Whether this node has lost its Raft log and waits for a new one. Only messages depend on it."""
         self.lag = LogLag()
         self._contact = LogContact(leader=None, is_leader=False, index=context.index)
+        self._read_index = context.index
+        """The entry that the log has delivered last. During a replay it is older than the stored configuration."""
+        self._reading_until_ms = context.now_ms
+        self._checks_behind = 0
+        """How many diagnoses have found this node catching up since it was last a member."""
 
     # --- this node --------------------------------------------------------------------------------------------------
 
@@ -68,6 +73,36 @@ class HealthSupervisor:
     def fault(self) -> HealthFault:
         """The fault that this node has now."""
         return self.own.fault(self._context.timing, self._context.now_ms)
+
+    def entry_read(self, index: int) -> None:
+        """Record that the log has delivered an entry or a snapshot, even one that this node had applied before."""
+        context = self._context
+        self._read_index = index
+        self._reading_until_ms = context.now_ms + report_after_ms(context.timing)
+        self.own.entry_read(context.now_ms)
+
+    def describe_catching_up(self) -> str:
+        """Describe the progress of a joining node that replays or receives the log, or return an empty string."""
+        context = self._context
+        if context.phase is not NodePhase.ASKING or self.lost_log or self.fault is not HealthFault.NONE:
+            return ""
+        is_reading = context.now_ms < self._reading_until_ms
+        if not is_reading and context.leader.node is None:
+            return ""
+        index = self._read_index if is_reading else context.index
+        newest = max([context.index, *(heartbeat.index for heartbeat in self.links.matrix.heard.values())])
+        return f"catching up with the replicated log (entry {index} of {newest})" if index < newest else ""
+
+    def _log_catching_up(self) -> None:
+        """Log it once, and only if it lasts."""
+        context = self._context
+        progress = self.describe_catching_up()
+        if context.phase is NodePhase.MEMBER:
+            self._checks_behind = 0
+        elif progress:
+            self._checks_behind += 1
+            if self._checks_behind == 2:
+                context.log("node.catching-up", f"This node is {progress}.", 0)
 
     @property
     def announced_fault(self) -> HealthFault:
@@ -196,6 +231,7 @@ class HealthSupervisor:
 
         The coordinator reports to the event history where it can. A node that is not a member uses its service log.
         """
+        self._log_catching_up()
         if self.suppresses_heartbeats:
             self._silent_until_ms = self._context.now_ms + SHOW_AFTER_MS + settle_ms(self._context.timing)
         context, probe, links = self._context, self.own.probe, self.link_faults

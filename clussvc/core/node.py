@@ -351,6 +351,7 @@ class NodeCore:
             network_fault=self._network.fault,
             unfence_failure=self._unfencing.failure,
             tie=self._tie.breaker.describe(now_ms),
+            catching_up=self._health.describe_catching_up(),
             note=self._describe_phase(),
         )
 
@@ -373,6 +374,9 @@ class NodeCore:
             problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
         problems = self._tie.breaker.describe(context.now_ms) or problems
         phase = context.admission.describe(self._resources.monitors.unready(context.config), missing, problems)
+        progress = self._health.describe_catching_up()
+        if progress:
+            phase = "; ".join(filter(None, (context.admission.note, f"it is {progress}", problems)))
         fault = self._network.fault if context.phase is NodePhase.ASKING else ""
         return "; ".join(filter(None, (fault, phase)))
 
@@ -522,6 +526,7 @@ class NodeCore:
 
     def _committed(self, event: Committed) -> None:
         context = self._context
+        self._health.entry_read(event.index)
         if event.index > context.index:
             context.index = event.index
             self._apply_config(event.config)
@@ -531,6 +536,8 @@ class NodeCore:
 
     def _installed(self, event: ConfigInstalled | QuorumChangeReceived) -> None:
         context, config, generation = self._context, event.config, self._quorum.settings.generation
+        if isinstance(event, ConfigInstalled):
+            self._health.entry_read(event.index)
         if event.index <= context.index:
             return
         if isinstance(event, QuorumChangeReceived) and config.quorum.generation <= generation:

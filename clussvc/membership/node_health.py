@@ -147,8 +147,6 @@ class NodeHealth:
         now_ms: int,
     ) -> None:
         """Update the health state from the current information. Call this before any query."""
-        # A node that replays its journal learns of the leader only afterwards.
-        is_cut_off = contact.leader is None and contact.index == self._index
         self._track_leader(contact, table, now_ms)
         fault = self._diagnose(contact, now_ms)
         if fault is HealthFault.NONE and contact.leader is not None:
@@ -159,10 +157,16 @@ class NodeHealth:
             since_ms = self._replaceable_from_ms if self._replaceable_from_ms is not None else now_ms
             can_continue = others_can_continue(self._node, contact.index, table, survivors(), timing, now_ms)
             self._replaceable_from_ms = since_ms if can_continue else None
-        if fault is HealthFault.NONE and is_cut_off and self._replaceable_from_ms is not None:
+        if fault is HealthFault.NONE and contact.leader is None and self._replaceable_from_ms is not None:
             # A reachable node may just be waiting to be added to the log. One that reaches no peer is never added.
             fault = HealthFault.DEAF if table.peers - self.probe.unreachable.keys() else HealthFault.MUTE
         self._set_fault(fault, now_ms)
+
+    def entry_read(self, now_ms: int) -> None:
+        """Restart the timers of the log's faults. A log that is busy with a replay reports its leader only later."""
+        self._index_from_ms = now_ms
+        if self._fault is HealthFault.DEAF:
+            self._faulty_from_ms = now_ms
 
     def _track_leader(self, contact: LogContact, table: HeartbeatTable, now_ms: int) -> None:
         leader = self._node if contact.is_leader else contact.leader

@@ -111,6 +111,8 @@ def _not_current(snapshot: Snapshot) -> Problem:
     elif view.disk_problem:
         step = f"Restore access to {config.quorum_device_description}. If no node can use it again, "
         step = masked_text(step) + lost_disk_advice(name)
+    elif view.catching_up and not missing and not view.tie:
+        step = "Wait until it has joined, or check on another node."
     elif hears_nobody and not view.tie:
         step = f"Otherwise, {step[0].lower()}{step[1:]}" if has_advice and not tie else step
         blocked = f"incoming traffic may be blocked on {name}: check its interfaces, cables and firewall"
@@ -123,6 +125,7 @@ def _not_current(snapshot: Snapshot) -> Problem:
             [
                 *([view.network_fault] if view.network_fault else []),
                 tie.cause if tie else f"it has {view.votes_held} of {view.votes_needed} required votes",
+                *([f"it is {view.catching_up}"] if view.catching_up else []),
                 *([links] if links else []),
                 *_describe_missing(snapshot, missing),
                 *(["it receives nothing from any node"] if hears_nobody else []),

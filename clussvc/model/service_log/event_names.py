@@ -134,6 +134,7 @@ LOCAL: Final = {
     "monitor.isolated": "A resource was given a monitor of its own after monitors had died.",
     "node.addresses-refused": "The cluster has refused the node's changed addresses.",
     "node.admitted": "The node has joined the cluster.",
+    "node.catching-up": "The node is replaying or receiving the replicated log, and joins afterwards.",
     "node.releasing": "The node is suspending or terminating all its resources that need quorum.",
     "node.starts-alone": "The node cannot join, and takes an instance that needs no quorum.",
     "notification.test": "The message of 'cluster notification test', which only the notification channels receive.",

@@ -9,7 +9,7 @@ import pytest
 from clussvc.core.events import WitnessChecked
 from clussvc.global_update.updates import CreateFenceDevice, ReportSelfFencing
 from clussvc.model.settings import VM
-from clussvc.model.states import HealthFault
+from clussvc.model.states import HealthFault, NodePhase
 from tests.cli.fake_access import FakeAccess
 from tests.cli.next_steps.user import DEVICE, covers
 from tests.simulation.groups.test_unstable_nodes import crash, ignore_acknowledgements, pause, recover
@@ -208,3 +208,12 @@ def test_a_lost_method_of_self_fencing(user):
     report_methods(user, "watchdog", "sysrq")
     report_methods(user, "sysrq", detail="the watchdog is busy")
     user.fix("self-fencing-reduced")
+
+
+@pytest.mark.parametrize(("holds_quorum", "code"), [(True, "not-a-member"), (False, "no-quorum")])
+def test_a_node_that_is_catching_up(connect, holds_quorum, code):
+    access = FakeAccess()
+    progress = "catching up with the replicated log (entry 60 of 204)"
+    view = replace(access.view(), phase=NodePhase.ASKING, catching_up=progress, note=f"it is {progress}")
+    access.view = lambda: replace(view, holds_quorum=holds_quorum)
+    assert "Wait until it has joined" in str(connect(access).steps(code))

@@ -202,14 +202,3 @@ def test_the_timeouts_outlast_every_election() -> None:
     for timing in PROFILES.values():
         assert withdraw_after_ms(timing) >= 2 * (2 * timing.raft_election_ms)
         assert report_after_ms(timing) > 2 * timing.raft_election_ms
-
-
-def test_a_node_that_replays_its_journal_is_not_cut_off() -> None:
-    harness = HealthHarness()
-    for index in range(1, 10):
-        harness.run(800, replace(NO_LEADER, index=index))
-        assert harness.fault is HealthFault.NONE
-
-    harness.run(2_000, replace(NO_LEADER, index=9))
-
-    assert HealthFault.DEAF == harness.fault
