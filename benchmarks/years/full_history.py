@@ -73,14 +73,14 @@ def _records(node: str, history: str, batch: int) -> Iterator[Record]:
 
 
 def write_history(path: Path, history: str) -> None:
-    """Write a database whose events end now."""
+    """Write a database whose events end an hour ago."""
     online = {"type": "Generic Application", "state": ResourceState.ONLINE, "persistent_state": True}
     config = replace(
         FakeAccess().config(),
         groups={name: Group(id=name, name=name, owner=1, released=False) for name in GROUPS},
         resources={name: Resource(id=name, name=f"{name} program", group=name, **online) for name in GROUPS},
     )
-    began_ms = time.time_ns() // 1_000_000 - (BATCHES + 1) * BATCH_MS
+    began_ms = time.time_ns() // 1_000_000 - BATCHES * BATCH_MS - 1_000 * BATCH_EVENTS - 3_600_000
     with closing(SqliteConfigStore(path)) as store:
         for batch in range(1, BATCHES + 1) if history != "new" else ():
             at_ms = began_ms + batch * BATCH_MS
@@ -163,11 +163,13 @@ def measure(node: Node, histories: Path, times: Times) -> None:
 
 
 def main() -> None:
-    """Run the benchmark, and report after each round."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(prog="full_history", description="Measure commands with a full event history.")
     parser.add_argument("--rounds", type=int, default=5, help="0 only writes the databases")
     parser.add_argument("--histories", type=Path, help="keep the databases in this directory, and reuse them")
+    parser.add_argument("--seconds", type=int, default=120, help="begin no further round after this time")
     arguments = parser.parse_args()
+    deadline_s = time.monotonic() + arguments.seconds
     with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as directory:
         histories = arguments.histories or Path(directory)
         for history in HISTORIES:
@@ -180,17 +182,26 @@ def main() -> None:
             create(lab[1])
             for _ in range(arguments.rounds):
                 measure(lab[1], histories, times)
-                report(times)
+                if time.monotonic() > deadline_s:
+                    break
+        report(times)
 
 
 def report(times: Times) -> None:
-    """Print the medians, and their ratios to those of the new cluster."""
-    print(f"{'':<24}{'history':<10}{'wall ms':>8}{'ratio':>7}{'cpu ms':>8}{'ratio':>7}")
-    for (action, history), samples in sorted(times.items()):
-        wall_ms, cpu_ms = map(statistics.median, zip(*samples, strict=True))
-        new_wall_ms, new_cpu_ms = map(statistics.median, zip(*times[action, "new"], strict=True))
-        print(f"{action:<24}{history:<10}{wall_ms:>8.0f}{wall_ms / new_wall_ms:>7.1f}", end="")
-        print(f"{cpu_ms:>8.0f}{cpu_ms / new_cpu_ms:>7.1f}")
+    """Print the medians and their ratios to those of the new cluster, as Markdown tables."""
+    rounds = len(times["start", "new"])
+    print(f"Medians of {rounds} rounds on {os.cpu_count()} cores, at a load average of {os.getloadavg()[0]:.1f}.")
+    for column, title in enumerate(("Elapsed time", "Processor time")):
+        medians = {key: statistics.median(sample[column] for sample in samples) for key, samples in times.items()}
+        print(f"\n| {title} in ms | New | Full of changes | Ratio | Full of failures | Ratio |")
+        print("|---|---|---|---|---|---|")
+        for action in ("start", *COMMANDS):
+            new_ms = medians[action, "new"]
+            cells = ["Start of the node" if action == "start" else f"`{action}`", f"{new_ms:,.0f}"]
+            for history in HISTORIES[1:]:
+                full_ms = medians[action, history]
+                cells += [f"{full_ms:,.0f}", f"{full_ms / new_ms:.2f}"]
+            print(f"| {' | '.join(cells)} |")
 
 
 if __name__ == "__main__":
