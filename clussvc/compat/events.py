@@ -123,6 +123,9 @@ def is_move_after_network_failure(record: Record) -> bool:
 
 # --- Groups and resources ---------------------------------------------------------------------------------------------
 
+_NOTICED_AT_ONCE: Final = re.compile(r"ended (with|by)|exited|killed|forced it to fail")
+_REPORTED_LATE: Final = re.compile(r"reported (\d+) s later$")
+
 
 def is_forced_failure(record: Record) -> bool:
     """Return whether an administrator or a stress test caused the failure."""
@@ -141,12 +144,12 @@ def without_process_ids(message: str) -> str:
 
 def is_noticed_at_once(record: Record) -> bool:
     """Return False for a failure that a health check found, some time after it happened."""
-    return bool(re.search(r"ended (with|by)|exited|killed|forced it to fail", record.message))
+    return bool(_NOTICED_AT_ONCE.search(record.message))
 
 
 def reported_late_ms(record: Record) -> int:
     """Return how much later than the failure its report arrived."""
-    match = re.search(r"reported (\d+) s later$", record.because)
+    match = _REPORTED_LATE.search(record.because)
     return 1_000 * int(match[1]) if match else 0
 
 

@@ -1,14 +1,14 @@
 """Writes and trims the outage history (:mod:`clussvc.model.outages.retention`).
 
-An event moves here when it leaves the event history. The states of all groups are recorded once a month, and that of
-a busy group more often. Old events are deleted only up to such a state, so a replay always has one to start from.
+An event moves here when it leaves the event history. The states of all groups are recorded once a month, or daily in
+a busy cluster, and that of a busy group more often. Old events are deleted only up to such a state, so a replay always
+has one to start from.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from itertools import takewhile
 from typing import Final
 
 from sqlalchemy import Connection
@@ -19,15 +19,18 @@ from clussvc.configdb.event_queries import COLUMNS, FILLED, one_of, read_events
 from clussvc.configdb.rows import detail_row, event_row
 from clussvc.diagnostics.history.availability import RENAMES
 from clussvc.diagnostics.history.incidents import RETAINED_EVENTS
-from clussvc.diagnostics.history.outages import EventIndex
+from clussvc.diagnostics.history.names import Renames
 from clussvc.diagnostics.history.states import FIRST, recorded_states
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.outages.retention import BASELINE, READ_MAX, STATE, TRIMMED, Retained
 from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record
 
-RETENTION_MS: Final = 400 * 86_400_000
-BASELINE_INTERVAL_MS: Final = 30 * 86_400_000
+DAY_MS: Final = 86_400_000
+RETENTION_MS: Final = 400 * DAY_MS
+BASELINE_INTERVAL_MS: Final = 30 * DAY_MS
+AGE_STEP_MS_MAX: Final = 35 * DAY_MS
+"""The most by which the history ages from one baseline to the next. A year of it thus survives a jump of the date."""
 OBJECT_EVENTS_MAX: Final = 20_000
 """The events kept for each group with its resources, for each other object, and for all deleted groups together."""
 EVENTS_PER_STATE: Final = 200
@@ -52,7 +55,21 @@ class OutageHistory:
         self._since_state: Counter[GroupId] = Counter()
         self._since_trim = object_events_max
         self._lacks_states = self._take_over()
-        self._months = {entry.at_ms // BASELINE_INTERVAL_MS for entry in self._read(BASELINE)}
+        self._since_baseline = 0
+        self._read_baselines()
+
+    def _read_baselines(self) -> None:
+        """Sets, and not the last date, keep nodes whose dates differ from causing a baseline with each event."""
+        baselines = self._read(BASELINE)
+        self._months = {entry.at_ms // BASELINE_INTERVAL_MS for entry in baselines}
+        self._days = {entry.at_ms // DAY_MS for entry in baselines}
+
+    def _is_baseline_due(self, config: Config, at_ms: int) -> bool:
+        if self._lacks_states or at_ms // BASELINE_INTERVAL_MS not in self._months:
+            return True
+        # Reading a baseline must cost much less than replaying the events that it saves.
+        is_busy = self._since_baseline >= max(EVENTS_PER_STATE, 10 * (len(config.groups) + len(config.resources)))
+        return is_busy and at_ms // DAY_MS not in self._days
 
     def _take_over(self) -> bool:
         """Mark where the history begins or resumes, and return whether no recorded state leads up to its events."""
@@ -70,15 +87,17 @@ class OutageHistory:
         """Record the states that are due after these new events, which have led to this configuration."""
         cursor = (index + 1) * RECORDS_PER_ENTRY_MAX - 1
         at_ms = events[-1].at_ms
-        month = at_ms // BASELINE_INTERVAL_MS
-        if self._lacks_states or month not in self._months:
+        retained = [event.record for event in events if event.record.name in _RETAINED]
+        self._since_baseline += len(retained)
+        if self._is_baseline_due(config, at_ms):
             self.add([_marker(BASELINE, cursor, at_ms)])
             self.add(recorded_states(config, config.groups.values(), cursor, at_ms, FIRST * self._lacks_states))
-            self._months.add(month)
+            self._read_baselines()
+            self._since_baseline = 0
             self._lacks_states = False
             self._since_state.clear()
             return
-        groups = (_group_of(config, event.record) for event in events if event.record.name in _RETAINED)
+        groups = (_group_of(config, record) for record in retained)
         counts = Counter(filter(None, groups))
         self._since_state.update(counts)
         for group in counts:
@@ -110,10 +129,10 @@ class OutageHistory:
         boundary = self._oldest_event().cursor
         # One node with a wrong clock must not make everything look old.
         recent = "SELECT min(at_ms) FROM (SELECT at_ms FROM events ORDER BY cursor DESC LIMIT 1000)"
-        expired_ms = self._connection.exec_driver_sql(recent).scalar_one() - RETENTION_MS
-        expired = [*takewhile(lambda entry: entry.at_ms < expired_ms and entry.cursor < boundary, self._read(BASELINE))]
-        if expired:
-            self._delete("cursor < ?", expired[-1].cursor)
+        now_ms = self._connection.exec_driver_sql(recent).scalar_one()
+        expired = _newest_expired(self._read(BASELINE), boundary, now_ms)
+        if expired is not None:
+            self._delete("cursor < ?", expired.cursor)
         if self._since_trim >= self._object_events_max // 10:
             self._since_trim = 0
             self._trim_objects(config, boundary)
@@ -121,7 +140,7 @@ class OutageHistory:
     def _trim_objects(self, config: Config, boundary: int) -> None:
         query = "SELECT kind, object, count(*) FROM outage_events WHERE cursor < ? AND object != '' GROUP BY 1, 2"
         counts = {(kind, name): count for kind, name, count in self._connection.exec_driver_sql(query, (boundary,))}
-        renames = EventIndex(self._read(*RENAMES))
+        renames = Renames(self._read(*RENAMES))
         for group in config.groups.values():
             resources = renames.names("resource", (resource.name for resource in config.resources_of(group.id)))
             keys = [("group", name) for name in renames.names("group", [group.name])]
@@ -175,6 +194,18 @@ class OutageHistory:
         # Only the position is read: a damaged event must not keep the configuration from being saved.
         row = self._connection.exec_driver_sql("SELECT cursor, at_ms FROM events ORDER BY cursor LIMIT 1").one()
         return _marker(_BOUNDARY, row.cursor, row.at_ms)
+
+
+def _newest_expired(baselines: Sequence[HistoryEntry], boundary: int, now_ms: int) -> HistoryEntry | None:
+    """Return the last baseline before a cursor that is too old, both by its date and by the baselines after it."""
+    age_ms = 0
+    later_ms = now_ms
+    for baseline in reversed(baselines):
+        age_ms += min(max(0, later_ms - baseline.at_ms), AGE_STEP_MS_MAX)
+        later_ms = baseline.at_ms
+        if baseline.cursor < boundary and min(age_ms, now_ms - baseline.at_ms) > RETENTION_MS:
+            return baseline
+    return None
 
 
 def fill_gap(connection: Connection, gap: HistoryEntry, entries: Sequence[HistoryEntry]) -> None:

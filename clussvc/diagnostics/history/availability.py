@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
+from clussvc.diagnostics.history.names import Renames
 from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks
 from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Config, Group
@@ -107,12 +108,13 @@ def availability(
 
 
 def _segments(entries: Sequence[HistoryEntry], known: Span) -> Iterator[_Segment]:
+    renames = Renames(entries)
     gaps = [at for at, entry in enumerate(entries) if entry.record.name == GAP]
     for start, end in pairwise([-1, *gaps, len(entries)]):
         part, is_last = entries[start + 1 : end], end == len(entries)
         began_ms = known[0] if start < 0 else entries[start].at_ms
         ended_ms = known[1] if is_last else part[-1].at_ms if part else began_ms
-        yield _Segment(EventIndex(part, began_ms), began_ms, ended_ms, is_last)
+        yield _Segment(EventIndex(part, began_ms, renames), began_ms, ended_ms, is_last)
 
 
 def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times:
@@ -141,11 +143,16 @@ def _add(times: _Times, outages: Iterable[Outage], end_ms: int) -> None:
     for outage in outages:
         began_ms, ended_ms = outage.began_ms, outage.ended_ms or end_ms
         failed_ms = outage.failed_ms or (ended_ms if outage.planned else began_ms)
-        times.planned.append((began_ms, failed_ms))
+        uncertainty_ms = outage.uncertainty_ms(end_ms)
         times.unplanned.append((failed_ms, ended_ms))
-        times.uncertain.append((began_ms, began_ms + outage.uncertainty_ms(end_ms)))
-        times.uncertain += [(from_ms, to_ms) for _, from_ms, to_ms in outage.unrecorded]
-        times.at_least += [(began_ms, ended_ms)] if outage.onset.is_lower_bound else []
+        if began_ms < failed_ms:
+            times.planned.append((began_ms, failed_ms))
+        if uncertainty_ms:
+            times.uncertain.append((began_ms, began_ms + uncertainty_ms))
+        for _, from_ms, to_ms in outage.unrecorded:
+            times.uncertain.append((from_ms, to_ms))
+        if outage.onset.is_lower_bound:
+            times.at_least.append((began_ms, ended_ms))
 
 
 def _figures(group: Group, parts: Sequence[_Times], period: Span, assumed: Sequence[Span]) -> GroupAvailability:
@@ -185,6 +192,8 @@ def _merged(spans: Iterable[Span]) -> list[Span]:
 
 
 def _without(spans: Sequence[Span], holes: Sequence[Span]) -> list[Span]:
+    if not holes:
+        return list(spans)
     left, at = [], 0
     for start, end in spans:
         from_ms = start
@@ -199,7 +208,9 @@ def _without(spans: Sequence[Span], holes: Sequence[Span]) -> list[Span]:
 
 
 def _within(spans: Sequence[Span], limits: Sequence[Span]) -> list[Span]:
-    return _without(spans, _without(spans, limits))
+    if not spans or not limits:
+        return []
+    return list(spans) if spans == limits else _without(spans, _without(spans, limits))
 
 
 def _total(spans: Iterable[Span]) -> int:

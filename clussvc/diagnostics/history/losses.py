@@ -16,6 +16,7 @@ from typing import Final
 
 from clussvc.compat import events
 from clussvc.compat.events import silences_in, times_of
+from clussvc.model.hot_values import hot_value
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
@@ -33,7 +34,7 @@ _SIGNS_OF_LIFE: Final = (NODE_OUTAGE, "resource.online")
 """Events that a node reports about itself while it is a member."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@hot_value
 class Onset:
     """The real start of what an event records."""
 

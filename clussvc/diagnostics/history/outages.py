@@ -30,6 +30,7 @@ from clussvc.compat.events import (
 )
 from clussvc.diagnostics.history import states
 from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
+from clussvc.diagnostics.history.names import Renames
 from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
@@ -112,12 +113,16 @@ class Outage:
     @property
     def ended_ms(self) -> int | None:
         """The end time; None while the outage lasts."""
-        if self.restarted_ms is not None and not self.missing:
+        if self.missing:
+            return None
+        if self.restarted_ms is not None:
             return max(self.restarted_ms, self.began_ms)
         last = self.steps[-1]
         late_ms = delay_of(last.record.because) if last.record.name == RECONNECTED else 0
-        online = (each.at_ms for each in reversed(self.steps) if late_ms and each.record.name == "resource.online")
-        return None if self.missing else max(last.at_ms - late_ms, next(online, 0), self.began_ms)
+        if not late_ms:
+            return max(last.at_ms, self.began_ms)
+        online = (step.at_ms for step in reversed(self.steps) if step.record.name == "resource.online")
+        return max(last.at_ms - late_ms, next(online, 0), self.began_ms)
 
     def uncertainty_ms(self, now_ms: int) -> int:
         """Return how much of its beginning may not have been downtime."""
@@ -200,7 +205,8 @@ class GroupHistory:
                     )
                     self._restore(replace(entry, at_ms=min(entry.at_ms, next(following, entry).at_ms)))
                 continue
-            self._track_networks(entry)
+            if record.kind != "resource":
+                self._track_networks(entry)
             if (
                 record.object in ours.get(record.kind, ())
                 or (record.kind, record.object) == ("node", self.owner)
@@ -260,13 +266,14 @@ class GroupHistory:
         missing: set[str] = set()
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
-        self._track_deletion(entry)
         self._track_unconfirmed(record)
-        if record.name in _STATES and record.object in self._stopped:
+        if record.name not in _STATES:
+            self._track_deletion(entry)
+            self._track_requests(record)
+        elif record.object in self._stopped:
             # The owner sent this report before it read the request, or while it was stopping the resource.
             self._stopped[record.object] = record.name == "resource.online"
             return
-        self._track_requests(record)
         if (outage := self.open) is not None:
             outage.steps.append(entry)
             missing = outage.missing
@@ -286,6 +293,8 @@ class GroupHistory:
                 unwanted = {record.object, *(each.object for each in record.changes)}
                 self.online -= unwanted if record.kind == "resource" else set(self.online)
                 missing -= unwanted if record.kind == "resource" else set(missing)
+            case "resource.renamed":
+                _rename(record, self.online, missing)
             case "group.online":
                 missing.clear()
             case name if name in _PLANS:
@@ -295,10 +304,11 @@ class GroupHistory:
                 self.owner = ""
             case "cluster.outage":
                 self._mark_down(entry, set(), self._onsets.get(entry.cursor))
-        self._apply_network(entry, outage)
+        if self._cut_off or _NETWORK in missing or (outage is not None and outage.doubtful_ms == 0):
+            self._apply_network(entry, outage)
         if record.name.startswith("group.wanted_"):
             self.last_request = entry
-        if outage is not None and not missing:
+        if self._plan and outage is not None and not missing:
             self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
 
     def _correct_outage(self, record: Record, at_ms: int) -> None:
@@ -314,12 +324,12 @@ class GroupHistory:
 
     def _track_unconfirmed(self, record: Record) -> None:
         """Count a resource as lost with its owner if its stop was withdrawn before the owner had acted on it."""
-        if record.name == "group.wanted_offline":
+        if record.name in _STATES or record.name == "resource.deleted":
+            self._unconfirmed.discard(record.object)
+        elif record.name == "group.wanted_offline":
             self._unconfirmed |= self.online
         elif record.name == "resource.wanted_offline":
             self._unconfirmed |= self.online & {record.object, *(change.object for change in record.changes)}
-        elif record.name in (*_STATES, "resource.deleted"):
-            self._unconfirmed.discard(record.object)
         elif record.name in ("group.released", "group.moved"):
             self._unconfirmed.clear()
         elif record.name in LOSSES:
@@ -433,9 +443,11 @@ class GroupHistory:
         self.online -= resources
         if onset is None or onset.planned or (_is_return(entry) and not onset.reports):
             return
-        setback = Outage([entry], onset=onset)
         is_new_loss = entry.record.name in LOSSES and entry.cursor != outage.steps[0].cursor
-        if outage.planned or (is_new_loss and setback.began_ms > outage.began_ms):
+        if not (is_new_loss or outage.planned):
+            return
+        setback = Outage([entry], onset=onset)
+        if outage.planned or setback.began_ms > outage.began_ms:
             outage.setbacks.append(setback)
         if outage.planned:
             outage.failed_ms = max(outage.began_ms, setback.began_ms)
@@ -467,9 +479,18 @@ class GroupHistory:
         if onset.reports or entry.record.name == "resource.failed":
             # A resource that came online is a later sign of life.
             cut_ms = min(onset.earlier_ms, max(0, self._alive_ms - (entry.at_ms - onset.earlier_ms)))
-            uncertainty_ms = max(0, onset.uncertainty_ms - cut_ms)
-            onset = replace(onset, earlier_ms=onset.earlier_ms - cut_ms, uncertainty_ms=uncertainty_ms)
+            if cut_ms:
+                uncertainty_ms = max(0, onset.uncertainty_ms - cut_ms)
+                onset = replace(onset, earlier_ms=onset.earlier_ms - cut_ms, uncertainty_ms=uncertainty_ms)
         return Outage([entry], onset=onset)
+
+
+def _rename(record: Record, *sets: set[str]) -> None:
+    for old in former_names(record):
+        for names in sets:
+            if old in names:
+                names.remove(old)
+                names.add(record.object)
 
 
 def _follows_failure(record: Record) -> bool:
@@ -484,18 +505,17 @@ def _is_return(entry: HistoryEntry) -> bool:
 class EventIndex:
     """The events of many objects, indexed so that each group replays only its own."""
 
-    def __init__(self, entries: Sequence[HistoryEntry], began_ms: int | None = None) -> None:
-        """``began_ms`` is when the history begins, if groups may be older."""
+    def __init__(
+        self, entries: Sequence[HistoryEntry], began_ms: int | None = None, renames: Renames | None = None
+    ) -> None:
+        """``began_ms`` is when the history begins, if groups may be older. ``renames`` may include later ones."""
         self._began_ms = began_ms
         self.onsets = find_onsets(entries)
         self._of: defaultdict[tuple[str, str], list[HistoryEntry]] = defaultdict(list)
-        self._former: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
+        self._renames = renames or Renames(entries)
         for entry in entries:
             kind, name = entry.record.kind, entry.record.object
             self._of[kind, "" if kind == "cluster" else name].append(entry)
-            if entry.record.name.endswith(".renamed"):
-                for old in former_names(entry.record):
-                    self._former[kind, name] |= {old, *self._former[kind, old]}
 
     def events_of(self, kind: str, names: Iterable[str]) -> list[HistoryEntry]:
         """Return the events of these objects, in order for each of them."""
@@ -503,7 +523,7 @@ class EventIndex:
 
     def names(self, kind: str, present: Iterable[str]) -> set[str]:
         """Return the given names together with the objects' former names."""
-        return {each for name in present for each in (name, *self._former.get((kind, name), ()))}
+        return self._renames.names(kind, present)
 
     def history(
         self, group: str, resources: Iterable[str], networks: Mapping[str, Collection[str]] | None = None
@@ -511,6 +531,7 @@ class EventIndex:
         """Replay the events of the group that now has this name, these resources and these addresses by network."""
         names, members = self.names("group", [group]), self.names("resource", resources)
         own = [*self.events_of("group", names), *self.events_of("resource", members)]
+        own = self._renames.without_namesakes(group, own)
         addresses = with_former_names(networks or {}, self.names)
         own += self.events_of("network", addresses)
         nodes = {entry.record.node for entry in own}

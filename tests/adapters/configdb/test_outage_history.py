@@ -266,3 +266,79 @@ def test_the_scan_for_former_secrets_skips_only_harmless_changes(node, name, val
     secrets.learn_from_history()
     assert "zq93" not in secrets.redactor.redact("it printed Xy71-zq93-Lm")
     assert {100, 101, 102} == read
+
+
+def test_a_date_that_was_a_year_ahead_expires_nothing(node):
+    node.crash()
+    for days in (100, 100, 365, -365):
+        node.now_ms += days * DAY_MS
+        node.changes()
+    node.check_outages(1)
+
+
+def test_a_date_in_the_far_future_does_not_stop_the_expiry(node):
+    for days in (9_000, -9_000):
+        node.now_ms += days * DAY_MS
+        node.changes()
+    node.crash()
+    for _ in range(17):
+        node.now_ms += 30 * DAY_MS
+        node.changes()
+    assert "has no outage of APP" in node.explain()
+
+
+def test_outages_count_after_the_date_was_set_back(node):
+    node.now_ms -= 365 * DAY_MS
+    node.crash()
+    figures = node.figures()
+    assert (1, 2_000) == (figures["outages"], figures["unplanned_ms"])
+    assert "A clock was wrong" in figures["notes"]
+
+
+def test_a_recovery_that_is_dated_in_the_future_has_ended_the_outage(node):
+    node.log(("resource.failed", "app", "NODE1"))
+    node.now_ms += 365 * DAY_MS
+    node.log(("resource.online", "app", "NODE1"))
+    node.now_ms -= 364 * DAY_MS
+    figures = node.figures()
+    assert not figures["down_now"] and "A clock was wrong" in figures["notes"]
+
+
+def rename(node, kind, new):
+    """Rename the group APP or its resource."""
+    objects = getattr(node.config, f"{kind}s")
+    old = objects["APP"]
+    node.config = replace(node.config, **{f"{kind}s": {**objects, "APP": replace(old, name=new)}})
+    node.log((f"{kind}.renamed", new, "", f"The {kind} {old.name} was renamed to {new}."))
+
+
+def test_a_rename_keeps_the_outages_before_a_gap(node):
+    node.crash()
+    node.index += 50
+    node.install_snapshot()
+    rename(node, "resource", "shop")
+    rename(node, "group", "SHOP")
+    assert 1 == node.figures()["outages"]
+
+
+def test_a_group_ignores_the_next_holder_of_its_former_name(node):
+    rename(node, "group", "OLD")
+    node.log(("group.created", "APP", ""), ("group.placed", "APP", "NODE2"))
+    node.log(("resource.failed", "app", "NODE1"), ("resource.online", "app", "NODE1"))
+    assert 1 == node.figures()["outages"]
+    assert "OLD was down" in node.explain()
+
+
+def test_the_restart_of_a_resource_that_was_renamed_while_online_counts(node):
+    rename(node, "resource", "shop")
+    node.log(*((f"resource.{step}", "shop", "NODE1") for step in ("restarting", "offline", "online")))
+    assert 2_000 == node.figures()["planned_ms"]
+
+
+def test_a_busy_history_has_a_baseline_each_day_but_no_more(node):
+    for _ in range(3):
+        node.now_ms += DAY_MS
+        for _ in range(2):
+            node.log(*[("resource.failed", "busy", "NODE1"), ("resource.online", "busy", "NODE1")] * 150)
+    node.now_ms += DAY_MS
+    assert [(1 + 3,)] == node.sql("SELECT count(*) FROM outage_events WHERE name = 'history.baseline'")

@@ -12,7 +12,7 @@ from clussvc.api.requests import encoded
 from clussvc.autonomy.observation import describe_running, online_instances, serving_since
 from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.compat.reasons import was_excluded
-from clussvc.diagnostics.history import absences, availability, incidents, operations, past
+from clussvc.diagnostics.history import absences, availability, dates, incidents, operations, past
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.outages import (
@@ -350,9 +350,11 @@ class EvidenceCollector:
         scopes = map(self._reader.scope, parts.values()) if len(parts) <= SCOPES_MAX else ()
         objects = tuple({name for scope in scopes for name in scope.objects})
         excerpt = self._reader.since(since_ms, Retained(objects=objects, names=availability.EVENTS, is_quoted=False))
-        entries = excerpt.entries
-        first_ms = excerpt.began_ms
+        entries = dates.without_future_dates(excerpt.entries, self._now_ms)
+        first_ms = entries[0].at_ms if entries and excerpt.began_ms > self._now_ms else excerpt.began_ms
         notes = excerpt.omissions(since_ms)
+        if dates.has_wrong_dates(excerpt.entries, self._now_ms):
+            notes.append("A clock was wrong or has been set back, so outages of that time may be missing or too long.")
         isolated_ms = None
         serving = serving_since(config, self._access.view(), self._now_ms)
         for own in self._own_outage()[:1]:

@@ -10,10 +10,10 @@ from typing import Final
 
 from clussvc.diagnostics.history import absences, availability, incidents
 from clussvc.diagnostics.history.losses import find_onsets
+from clussvc.diagnostics.history.names import Renames
 from clussvc.diagnostics.history.outages import (
     FARM_FAILED,
     FARM_HEALTH,
-    EventIndex,
     GroupHistory,
     client_networks,
     with_former_names,
@@ -57,12 +57,15 @@ class Scope:
     resources: tuple[str, ...]
     networks: dict[str, Collection[str]]
     objects: tuple[str, ...]
+    group: str
+    renames: Renames
 
     def replay(self, excerpt: Excerpt, until_ms: int = 0) -> GroupHistory:
         """Replay the group's events, all of them or up to that time."""
         onsets = find_onsets(excerpt.entries)
+        entries = self.renames.without_namesakes(self.group, excerpt.entries)
         return GroupHistory(
-            self.names, self.resources, excerpt.entries, onsets, self.networks, period=(excerpt.began_ms, until_ms)
+            self.names, self.resources, entries, onsets, self.networks, period=(excerpt.began_ms, until_ms)
         )
 
 
@@ -72,7 +75,6 @@ class ExcerptReader:
     def __init__(self, access: ClusterAccess, now_ms: int) -> None:
         self._access = access
         self._now_ms = now_ms
-        self._renames: EventIndex | None = None
 
     def newest(self, only: Retained, limit: int = READ_MAX, after: int = 0) -> list[HistoryEntry]:
         """Return the newest matching events, oldest first."""
@@ -85,10 +87,12 @@ class ExcerptReader:
         oldest += self._access.history(after=oldest[0].cursor + 1, limit=1, only=Retained()) if oldest else []
         return min((entry.at_ms for entry in oldest), default=self._now_ms)
 
+    @cached_property
+    def _renames(self) -> Renames:
+        return Renames(self.newest(Retained(names=availability.RENAMES)))
+
     def names(self, kind: str, present: Iterable[str]) -> tuple[str, ...]:
         """Return the given names together with the objects' former names."""
-        if self._renames is None:
-            self._renames = EventIndex(self.newest(Retained(names=availability.RENAMES)))
         return tuple(self._renames.names(kind, present))
 
     def scope(self, group: Group) -> Scope:
@@ -99,7 +103,7 @@ class ExcerptReader:
         networks = with_former_names(client_networks(config, config.resources_of(group.id)), self.names)
         nodes = self.names("node", [*(node.name for node in config.nodes.values()), *self._evicted_nodes])
         objects = (*names, *resources, *nodes, *networks, *self.names("cluster", [config.name]), "")
-        return Scope(names, resources, networks, objects)
+        return Scope(names, resources, networks, objects, group.name, self._renames)
 
     @cached_property
     def _evicted_nodes(self) -> set[str]:
@@ -137,7 +141,8 @@ class ExcerptReader:
                 return Excerpt(entries + later, self.began_ms())
             if limit == READ_MAX:
                 return Excerpt(entries + later, entries[0].at_ms)
-            states = (entry for entry in entries if entry.record.name == STATE and entry.record.object in scope.names)
+            own = scope.renames.without_namesakes(scope.group, entries)
+            states = (entry for entry in own if entry.record.name == STATE and entry.record.object in scope.names)
             start = next((state for state in states if is_settled(state.record)), None)
             if start is not None:
                 rest = entries[entries.index(start) :]
