@@ -14,9 +14,6 @@ from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.ports import Done, Outcome, OutcomeKind
 from clussvc.quorum.virtual_voter import WitnessDecision
 
-LeaderChanged = Callable[[int | None, bool, frozenset[int]], None]
-"""Called with the leader, whether this node is the leader, and the voting members of the log."""
-
 
 class LogEngine(Protocol):
     """The interface through which the service uses a replicated log."""
@@ -153,11 +150,10 @@ class RaftEngine:
 
     kind = FrameKind.RAFT
 
-    def __init__(self, raft: RaftThread, leader_changed: LeaderChanged, revert_reason: Callable[[], str]) -> None:
+    def __init__(self, raft: RaftThread, revert_reason: Callable[[], str]) -> None:
         """``revert_reason`` returns why this node counts as reverted, or an empty string."""
         self._raft = raft
         self._revert_reason = revert_reason
-        self._leader_changed = leader_changed
         self.start, self.stop = raft.start, raft.stop
         self.receive, self.propose = raft.receive, raft.propose
         self.peer_connected, self.peer_disconnected = raft.peer_connected, raft.peer_disconnected
@@ -176,12 +172,7 @@ class RaftEngine:
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
         change = self._raft.add_member if isinstance(action, AddLogMember) else self._raft.remove_member
-
-        def changed(outcome: Outcome) -> None:
-            done(outcome)
-            self._leader_changed(self._raft.leader, self._raft.is_leader_with_lease, self._raft.members)
-
-        change(int(action.node), changed)
+        change(int(action.node), done)
 
     def contest(self, *, wanted: bool, client_networks: int) -> None:
         """Do nothing, because there is no quorum disk."""

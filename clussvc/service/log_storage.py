@@ -202,8 +202,8 @@ class LogStorage:
         directory = file.log_directory(generation)
         directory.mkdir(mode=0o700, exist_ok=True)
 
-        def leader_changed(leader: int | None, is_leader: bool, members: frozenset[int]) -> None:
-            self._leader_changed(generation, leader, is_leader, members)
+        def leader_changed(leader: int | None, is_leader: bool) -> None:
+            self._leader_changed(generation, leader, is_leader, raft.members)
 
         def keep_past(reached: tuple[int, int, int], has_forgotten: bool) -> None:
             rollback.record_position((generation, *reached))
@@ -235,11 +235,11 @@ class LogStorage:
             settings=settings,
             send=lambda node, frame: context.send(generation, FrameKind.RAFT, node, frame),
             on_fatal=context.failed,
-            on_leader_changed=lambda leader, is_leader: leader_changed(leader, is_leader, raft.members),
+            on_leader_changed=leader_changed,
         )
         if rollback.detect_rollback((generation, *raft.reached)):
             raft.mark_reverted()
-        return RaftEngine(raft, leader_changed, lambda: rollback.reverted_reason)
+        return RaftEngine(raft, lambda: rollback.reverted_reason)
 
     def _open_disk_log(self, quorum: Quorum, stored: IndexedConfig | None, *, reset_log: bool = False) -> LogEngine:
         file, context, timing, generation = self._node_config, self._context, self._context.timing(), quorum.generation

@@ -9,6 +9,7 @@ import pytest
 from clussvc.global_update.updates import CreateGroup, SetClusterProperties, SetWitness
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import QuorumKind
+from clussvc.model.settings import CLOUD
 from clussvc.quorum.majority import votes_needed
 from clussvc.quorum.witness import AUDIT_MS
 from tests.simulation.world import World
@@ -299,3 +300,23 @@ def test_with_a_witness_the_last_two_may_lose_either(five: World) -> None:
     five.settle()
     five.run_until(lambda: len(voting(five)) == 5)
     assert five.config.nodes[NodeId(1)].voter
+
+
+@pytest.mark.parametrize("pause_ms", [4_000, 40_000])
+@pytest.mark.parametrize("victim", ["n1", "n2"])
+def test_witness_reopens_after_a_pause_in_the_middle_of_a_change_of_votes(victim: str, pause_ms: int) -> None:
+    """A stall far shorter than the lease costs a vote. The second fault comes when the vote has just been returned."""
+    with World(nodes=2, seed=1, log="raft", timing=CLOUD) as world:
+        world.form()
+        world.choose_witness()
+        world.freeze("n2")
+        world.run_until(lambda: len(world.config.voters) == 1)
+        world.thaw("n2")
+        world.run_until(lambda: len(world.config.voters) == 2)
+        assert not world.config.witness_open
+
+        world.suspend(victim)
+        world.run_for(pause_ms)
+        world.resume(victim)
+
+        world.run_until(lambda: world.config.witness_open and len(world.members()) == 2)
