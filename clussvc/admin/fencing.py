@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
 MANUAL_TIMEOUT_MS: Final = 40_000
 """Timeout per device while a client waits for the answer. The client gives up after 60 s."""
-VALIDATION_TIMEOUT_MS: Final = 10_000
-"""Timeout for an agent to validate its parameters."""
+VALIDATION_TIMEOUT_MS: Final = 25_000
+"""Timeout for an agent to validate its parameters. With that for its metadata, it fits into the client's 60 s."""
 USUAL_POWER_TIMEOUT_S: Final = 20
 """The default of the agents' parameter ``power_timeout``, which the default Timeout of a device matches."""
 USUAL_PAUSES_S: Final = 5

@@ -29,6 +29,8 @@ from clussvc.fencing.agent_run import OUTPUT_BYTES_MAX, run_agent
 from clussvc.fencing.catalogue import ParameterHelp, parameter_help
 from clussvc.model.errors import ClusterError
 
+METADATA_TIMEOUT_MS: Final = 30_000
+"""Most agents load large Python libraries first, which takes long on a busy machine."""
 STATUS_PAUSE_S: Final = 0.2
 """Pause between two checks of whether the machine is off yet."""
 OFF: Final = 2
@@ -79,7 +81,7 @@ class AgentMetadata:
         return "port" if "port" in self.required else ""
 
 
-def read_metadata(agent: str, *, timeout_ms: int = 10_000) -> AgentMetadata:
+def read_metadata(agent: str, *, timeout_ms: int = METADATA_TIMEOUT_MS) -> AgentMetadata:
     """Query an agent for its parameters and actions.
 
     Raises ClusterError like :func:`run_agent`, and ``agent-failed`` if the output is not valid metadata.

@@ -210,3 +210,8 @@ def test_the_packaged_dummy_agent(tmp_path: Path) -> None:
     switch_on("fence_dummy", device, timeout_ms=60_000)
     switch_off("fence_dummy", device, timeout_ms=60_000, verify=True)
     check_device("fence_dummy", device, timeout_ms=60_000)
+
+
+@pytest.mark.suite("adapters")
+def test_metadata_of_an_agent_that_starts_slowly_is_read(make: Maker) -> None:
+    assert "A test" == read_metadata(make(f"sleep 11\n{GOOD}")).description

@@ -13,7 +13,7 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import Distribution, Family
 from clussvc.linux.process.run_as import RunAs
 
-VERSION_TIMEOUT_S: Final = 5.0
+VERSION_TIMEOUT_S: Final = 30.0
 _NOBODY: Final = 65_534
 _POSTGRESQL_PREFIXES: Final = ("usr/lib/postgresql/", "usr/pgsql-", "usr/lib/postgresql")
 """Followed by the major version and /bin: the layouts of Debian, of the PostgreSQL project's RPMs, and of SUSE."""
