@@ -307,3 +307,30 @@ def test_a_backup_that_waits_for_a_blocked_commit_does_not_keep_out_the_acknowle
             assert not commit.done()
         finally:
             primary.crash()
+
+
+def test_an_expiring_certificate_is_reported_until_the_server_has_loaded_its_successor(primary, request):
+    certificate = primary.layout.data / "server.pem"
+
+    def issue(days, key):
+        words = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        words += ["-subj", f"/CN=days-{days}", "-days", str(days), "-out", certificate, "-keyout", key]
+        subprocess.run(words, user=primary.layout.user, cwd=primary.layout.data, check=True, capture_output=True)
+
+    issue(10, "server.key")
+    primary.crash()
+    settings = (*primary.layout.settings, "ssl_cert=server.pem", "ssl_key=server.key")
+    primary.layout = replace(primary.layout, settings=settings)
+    primary.start()
+    position = primary.sql("SELECT @@gtid_binlog_pos")
+    request.getfixturevalue("inspected").set_role(is_primary=False)
+    wait_until(lambda: f"{certificate} expires on" in primary.warnings.get("tls", ""), "the expiry is reported")
+
+    issue(90, "other.key")
+    wait_until(lambda: "cannot load" in primary.warnings["tls"], "the wrong key is reported")
+    certificate.with_name("other.key").replace(certificate.with_name("server.key"))
+    wait_until(lambda: "tls" not in primary.warnings, "the warning ends")
+
+    client = ["openssl", "s_client", "-starttls", "mysql", "-connect", f"127.0.0.1:{primary.layout.port}"]
+    assert "days-90" in subprocess.run(client, input="", capture_output=True, text=True, check=False).stdout
+    assert position == primary.sql("SELECT @@gtid_binlog_pos")

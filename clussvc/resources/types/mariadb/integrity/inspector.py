@@ -17,6 +17,7 @@ from clussvc.resources.types.mariadb.integrity.memory_tables import EmptiedTable
 from clussvc.resources.types.mariadb.integrity.tables import TableScanner, describe_risks
 from clussvc.resources.types.mariadb.replication.pruning import delete_old_positions
 from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server.certificate import CertificateWatch
 from clussvc.resources.types.mariadb.server.process import Server
 from clussvc.resources.types.mariadb.server.session import SqlError
 
@@ -36,6 +37,7 @@ class Inspector:
         self._baseline = BaselineWriter(server.layout, self._session)
         self._scanner = TableScanner(server.layout.data)
         self._emptied = EmptiedTables(server.layout, self._scanner.scan())
+        self._certificate = CertificateWatch(server.layout.data, self._session)
         self._role_lock = threading.Lock()
         self._is_primary = False
         self._failed_commits = 0
@@ -65,6 +67,7 @@ class Inspector:
             self._check_commit: 2,
             self._check_tables: 5,
             self._check_settings: 5,
+            self._check_certificate: 5,
         }
         with contextlib.closing(self._session):
             for round_number in itertools.count():
@@ -124,6 +127,9 @@ class Inspector:
             " MEMORY. Rebuild it with 'cluster replica rebuild'"
         )
         update_warning(self._resource, "durability:emptied", text if converted else "")
+
+    def _check_certificate(self) -> None:
+        update_warning(self._resource, "tls", self._certificate.check())
 
     def _check_settings(self) -> None:
         changed = self._server.variables.changed_by_hand(self._session)

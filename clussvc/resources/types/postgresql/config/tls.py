@@ -16,6 +16,7 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.replication.sdk.certificates import expiry_warning
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import update_warning
@@ -24,7 +25,6 @@ from clussvc.resources.types.postgresql.server.user_access import copy_in_memory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
 FILES: Final = ("TlsCertificate", "TlsKey", "TlsAuthority")
-EXPIRY_WARNING_S: Final = 30 * 86_400
 CHECK_EVERY_S: Final = 3_600
 
 
@@ -82,7 +82,7 @@ class TlsWorker(Worker):
         """Check the files with a TLS handshake in memory."""
         if not values.get("TlsAuthority"):
             return []
-        problem = _file_problem(values) or _handshake(values)[0]
+        problem = _file_problem(values) or _handshake(values)
         return [problem] if problem else []
 
     def prepare(self) -> None:
@@ -116,14 +116,11 @@ class TlsWorker(Worker):
         )
         if state == self._loaded:
             return
-        problem, expires_s = (found, 0.0) if (found := _file_problem(values)) else _handshake(values)
+        problem = _file_problem(values) or _handshake(values)
         if not problem and state[:1] != self._loaded[:1]:
             with self.server.layout.connect() as session:
                 session.query("select pg_reload_conf()")
-        if not problem and expires_s - time.time() < EXPIRY_WARNING_S:
-            day = time.strftime("%Y-%m-%d", time.gmtime(expires_s))
-            problem = f"{values['TlsCertificate']} expires on {day}, and replication stops then. Renew it"
-        update_warning(resource, "tls", problem)
+        update_warning(resource, "tls", problem or expiry_warning(GuardedPath(str(values["TlsCertificate"]))))
         self._loaded = state
 
 
@@ -149,8 +146,8 @@ def _file_problem(values: Mapping[str, PropertyValue]) -> str:
     return ""
 
 
-def _handshake(values: Mapping[str, PropertyValue]) -> tuple[str, float]:
-    """Connect the node to itself. Return the problem, or "" and the time at which the certificate expires."""
+def _handshake(values: Mapping[str, PropertyValue]) -> str:
+    """Connect the node to itself. Return the problem, or "" if there is none."""
     certificate = str(values["TlsCertificate"])
     name = str(values.get("TlsServerName") or values.get("LeaderAddress"))
     client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -169,10 +166,10 @@ def _handshake(values: Mapping[str, PropertyValue]) -> tuple[str, float]:
         for end in ends * 4:
             with contextlib.suppress(ssl.SSLWantReadError):
                 end.do_handshake()
-        return "", ssl.cert_time_to_seconds(str((ends[0].getpeercert() or {})["notAfter"]))
+        return ""
     except ssl.SSLCertVerificationError as error:
         remedy = f"Use one from TlsAuthority that is valid for {name}, for both server and client authentication"
-        return f"the certificate {certificate} is not accepted: {error.verify_message.rstrip('.')}. {remedy}", 0.0
+        return f"the certificate {certificate} is not accepted: {error.verify_message.rstrip('.')}. {remedy}"
     except (OSError, ValueError) as error:
         cause = getattr(error, "reason", None) or error
-        return f"the TLS files cannot be loaded ({cause}). Use PEM files, and the certificate's unencrypted key", 0.0
+        return f"the TLS files cannot be loaded ({cause}). Use PEM files, and the certificate's unencrypted key"
