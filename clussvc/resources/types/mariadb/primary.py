@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import ClassVar
 
 from clussvc.plugin.replication import Leadership, Promotion
-from clussvc.plugin.types import Change, ClusterError, PropertyInfo, ResourceTypeInfo, Verdict
+from clussvc.plugin.types import Change, ClusterError, PropertyInfo, ResourceTypeInfo, Verdict, command
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.process import create_database
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
@@ -61,7 +61,7 @@ class MariaDBPrimary(Leadership):
                 raise ClusterError(
                     "no-data",
                     f"there has been no primary yet, and {layout.data} has no data: move the group to the node that has"
-                    " them, or set Initialize=1 to create a new database",
+                    f" them, or create a new database: {command('resource', 'set', self.resource.name)} Initialize=1",
                 )
             create_database(self.resource, layout)
         if self.resource.properties["Initialize"]:

@@ -23,12 +23,14 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, TypeVar
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process.tree import started_at
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
+from clussvc.model.suggestions import command
 from clussvc.replication.rules.modes import mode_problems
 from clussvc.replication.sdk.keeper import recorded_set
 from clussvc.replication.sdk.replay_wait import REPORT_INTERVAL_S, await_replay
@@ -45,6 +47,7 @@ from clussvc.resources.types.postgresql.replication.peers import Peer
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.sync import BEGIN_SEGMENT, SyncStandbyManager
 from clussvc.resources.types.postgresql.replication.takeover import RESUME, hasten_replay
+from clussvc.resources.types.postgresql.replication.unused_database import record_unused
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
 from clussvc.resources.types.postgresql.server.data_sets import make_wal_directory
@@ -414,10 +417,15 @@ class PostgreSQLPrimary(ResourceType):
             raise ClusterError(
                 "no-data",
                 f"there has been no primary yet, and {layout.data} has no data: move the group to the node that has "
-                "them, or set Initialize=1 to create a new database",
+                f"them, or create a new database: {command('resource', 'set', self.resource.name)} Initialize=1",
             )
         programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
         wal = self.resource.provider(REPLICA_TYPE).properties.get("WalFolder")
+
+        def mark(new: GuardedPath) -> None:
+            record_origin(layout, Origin.MADE, new)
+            record_unused(layout, new)
+
         # Small segments: a new primary copies its last WAL segment and sends all of it to each replica while clients
         # wait.
         data.initdb(
@@ -427,7 +435,7 @@ class PostgreSQLPrimary(ResourceType):
             layout.user,
             "--wal-segsize=4",
             *([f"--waldir={make_wal_directory(layout, str(wal))}"] if wal else []),
-            mark=lambda new: record_origin(layout, Origin.MADE, new),
+            mark=mark,
         )
         self.resource.log_information(f"a new database was created in {layout.data}")
 

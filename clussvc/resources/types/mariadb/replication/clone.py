@@ -108,8 +108,8 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
     try:
         _extract(resource, layout, channel, lambda done: on_progress(f"{min(done * 100 // needed, 99)} % copied"))
         _answer(channel)
-        file, offset = next(layout.incoming.glob("*_binlog_info")).read_text(encoding="utf-8").split()[:2]
-        channel.send({"file": file, "offset": int(offset)})
+        file, offset = _binlog_position(layout)
+        channel.send({"file": file, "offset": offset})
         origin = _answer(channel)
         on_progress("preparing the copy")
         words = [layout.program("mariadb-backup"), "--no-defaults", "--prepare", f"--target-dir={layout.incoming}"]
@@ -124,6 +124,17 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
     except BaseException:
         layout.incoming.remove_tree(ignore_errors=True)
         raise
+
+
+def _binlog_position(layout: Layout) -> tuple[str, int]:
+    """Return the file and offset in the primary's binary log at which the clone ends."""
+    for record in layout.incoming.glob("*_binlog_info"):
+        fields = record.read_text(encoding="utf-8", errors="replace").split()
+        if len(fields) >= 2 and fields[1].isdecimal():
+            return fields[0], int(fields[1])
+    raise ClusterError(
+        "clone-failed", "mariadb-backup recorded no binary log position; check its version on the primary"
+    )
 
 
 def _extract(resource: Resource, layout: Layout, channel: Channel, on_bytes: Callable[[int], None]) -> None:

@@ -22,6 +22,7 @@ from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Catalog, History
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.user_access import chunks_of, temporary_directory
 
 Run = Callable[[Sequence[str]], Finished]
@@ -97,12 +98,16 @@ class Repository:
         return "/".join(("archive", str(self.values["BackupStanza"]), archive.id, *names))
 
     def _list(self, path: str, pattern: str) -> dict[str, Any]:
-        found = json.loads(self.call("repo-ls", "--output=json", path))
+        output = self.call("repo-ls", "--output=json", path)
+        with parsing("pgbackrest", output):
+            found = json.loads(output)
         return {name: each for name, each in found.items() if re.match(pattern, name)}
 
     def _info(self, *options: str) -> Any:
         # With a wrong passphrase, the message quotes random bytes without escaping them.
-        (stanza,) = json.loads(self.call("info", "--output=json", *options), strict=False)
+        output = self.call("info", "--output=json", *options)
+        with parsing("pgbackrest", output):
+            (stanza,) = json.loads(output, strict=False)
         for status in (each["status"] for each in stanza["repo"]):
             if re.match(r"\[(Format|Crypto)Error\]", status["message"]):
                 raise self.failure("its info file is damaged, or repo1-cipher-type or repo1-cipher-pass is wrong")

@@ -176,7 +176,8 @@ def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> l
         done = query(str(values["HealthDatabase"]), str(values["HealthQuery"]))
         # The check must not write, so error 25006 only means that the query would. Status 2 is a failed connection.
         if (done.status == 1 and "25006" not in done.output) or (done.status == 2 and "does not exist" in done.output):
-            problems.append(f"HealthQuery fails: {done.output.splitlines()[0]}. Correct it or HealthDatabase")
+            reason = done.output.partition("\n")[0] or "psql printed nothing"
+            problems.append(f"HealthQuery fails: {reason}. Correct it or HealthDatabase")
     if not changed:
         done = run("postgres", "-C", "port", "-D", str(data))
         problems += [f"the next start would fail: {reasons_in(done.output)}"] if done.status else []

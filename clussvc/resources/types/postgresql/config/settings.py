@@ -32,6 +32,7 @@ from clussvc.resources.types.postgresql.server.conf_files import (
 )
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin
+from clussvc.resources.types.postgresql.server.program_output import parsing
 
 FILE: Final = "settings.conf"
 SWITCHING: Final = "switching.conf"
@@ -186,9 +187,7 @@ class ServerSettings:
         if harm := self._harmful_in(text):
             return f"the server would not start or replicate: {'; '.join(harm)}"
         try:
-            self._configured = {
-                name: int(self._run(self.argv("-C", name, file=TRIAL)).split()[-1]) for name in AT_LEAST_PRIMARY
-            }
+            self._configured = {name: self._trial_value(name) for name in AT_LEAST_PRIMARY}
         except ClusterError as error:
             if error.code != "bad-property":
                 self._tried = ()
@@ -196,6 +195,11 @@ class ServerSettings:
             return error.message
         self._text = text
         return ""
+
+    def _trial_value(self, name: str) -> int:
+        output = self._run(self.argv("-C", name, file=TRIAL))
+        with parsing("postgres", output):
+            return int(output.split()[-1])
 
     def _harmful_in(self, text: str) -> list[str]:
         self._layout.write(TRIAL, text)
@@ -259,8 +263,10 @@ class ServerSettings:
 
     def write(self, *, is_primary: bool) -> bool:
         """Write the file that the server reads. Return whether it has changed."""
-        control = {} if is_primary else self.control()
-        needed = {name: int(control.get(f"{known} setting", 0)) for name, known in AT_LEAST_PRIMARY.items()}
+        needed = {}
+        if not is_primary:
+            control = self.control()
+            needed = {name: int(control[f"{known} setting"]) for name, known in AT_LEAST_PRIMARY.items()}
         self.raised = {name: value for name, value in needed.items() if value > self._configured[name]}
         text = self._text + "".join(f"{name} = {value}\n" for name, value in self.raised.items())
         text += "".join(f"{name} = {quoted(value)}\n" for name, value in self.managed.items())
@@ -285,7 +291,7 @@ class ServerSettings:
         """Return the fields of the control file, from pg_controldata."""
         path = self._layout.data / "global" / "pg_control"
         content, (known, output) = path.read_bytes() if path.exists() else b"", self._control
-        if not content or content != known:
+        if not content or not output or content != known:
             output = self._run([str(self._programs / "pg_controldata"), str(self._layout.data)])
             self._control = content, output
         return data.parse_control(output)

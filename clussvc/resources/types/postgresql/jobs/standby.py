@@ -19,6 +19,7 @@ from clussvc.resources.types.postgresql.replication import standby_cluster
 from clussvc.resources.types.postgresql.replication.upstream import conninfo_text
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import describe, lsn_of, segment_suffix
 
@@ -56,7 +57,8 @@ def _connection_problems(context: Job, values: Mapping[str, Any]) -> list[str]:
     if done.status:
         remedy = "Check the address, the password, and the rule for replication in its pg_hba.conf"
         return [f"the source refuses a replication connection: {' '.join(done.output.split())}. {remedy}"]
-    version = int(done.output.split()[-1]) // 10_000
+    with parsing("psql", done.output):
+        version = int(done.output.split()[-1]) // 10_000
     try:
         data_directory.find_programs(str(values["ProgramFolder"]), str(version))
     except ClusterError:

@@ -19,6 +19,7 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration.tools import output_of, scratch_directory
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, version_of
+from clussvc.resources.types.postgresql.server.program_output import parsing
 
 FIRST_USER_OID: Final = 16384
 LARGE_OBJECT_FILES: Final = (2613, 2683)
@@ -58,7 +59,9 @@ def of_running(context: Job, programs: Path, socket: str, port: int) -> dict[str
     def query(database: str, text: str) -> str:
         environment = {"PGDATABASE": database, "PGOPTIONS": SESSION, "PGCONNECT_TIMEOUT": "10"}
         argv = ("-h", socket, "-p", str(port), "-XwAtc", text)
-        return output_of(context, programs / "psql", *argv, environment=environment).splitlines()[-1]
+        output = output_of(context, programs / "psql", *argv, environment=environment)
+        with parsing("psql", output):
+            return output.splitlines()[-1]
 
     return _collect(query)
 
@@ -91,7 +94,8 @@ def _collect(query: Callable[[str, str], str]) -> dict[str, Any]:
     def row(database: str, text: str) -> dict[str, Any]:
         encoded = "encode(convert_to(to_json(facts)::text, 'UTF8'), 'hex')"
         answer = query(database, f"select {encoded} from ({' '.join(text.split())}) facts")  # noqa: S608
-        return dict(json.loads(bytes.fromhex(answer)))
+        with parsing("PostgreSQL", answer):
+            return dict(json.loads(bytes.fromhex(answer)))
 
     facts = row("postgres", _OF_SERVER)
     for database in facts.pop("databases"):

@@ -31,6 +31,7 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import is_st
 from clussvc.resources.types.postgresql.replication.transfer import transfer
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.origin import Origin, may_replace, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
 NEW: Final = "clussvc-new"
@@ -263,7 +264,9 @@ class CloneWorker(Worker):
     def _tablespaces(self) -> tuple[str, list[GuardedPath]]:
         """Return the primary's major version and the locations of its tablespaces."""
         try:
-            version, locations = json.loads(self._upstream.query(TABLESPACES))
+            output = self._upstream.query(TABLESPACES)
+            with parsing("psql", output):
+                version, locations = json.loads(output)
         except ClusterError as error:
             if error.code == "leader-refuses" and is_standby_cluster(self.server.values):
                 # It may admit only replication connections. Unknown tablespaces then go directly to their own paths.

@@ -30,6 +30,7 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import (
     is_standby_cluster,
 )
 from clussvc.resources.types.postgresql.replication.sync import node_of, priorities_in
+from clussvc.resources.types.postgresql.replication.unused_database import is_unused
 from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress, ReplicaServer
 from clussvc.resources.types.postgresql.server.connection import (
     SERVER_FULL,
@@ -384,7 +385,11 @@ class Follower:
             self.adopt()
             return
         layout.refuse_if_promoted()
-        self._upstream.refuse_other_database(self._settings.control()["Database system identifier"])
+        system = self._settings.control()["Database system identifier"]
+        if is_unused(layout) and self._upstream.lineage().end.system != system:
+            self._replace_unused(stopping)
+            return
+        self._upstream.refuse_other_database(system)
         setting = self._upstream.ensure_slot()
         self._repair_attempts += 1
         self._is_following = False
@@ -408,12 +413,30 @@ class Follower:
         self._repair_attempts = 1
         if not self._retried:
             self._resource.log_warning("the replica needs new data, because no restart or rewind has made it stream")
-            self._cloner.clone()
-            while not layout.has_data and not stopping.wait(IDLE_POLL_INTERVAL_S):
-                if self._cloner.may_clone:
-                    self._cloner.clone()
+            self._clone(stopping)
         self._restart()
         self._process.await_ready()
+
+    def _replace_unused(self, stopping: threading.Event) -> None:
+        """Replace the database that a failed first start has left here."""
+        if not self._cloner.may_clone:
+            return
+        self._repair_attempts = 1
+        self._process.stop_for_restart()
+        if is_unused(self._layout):  # It could be promoted by hand until it stopped.
+            self._resource.log_information(
+                f"the database in {self._layout.data} was never written to, and is replaced by that of the primary"
+            )
+            self._clone(stopping)
+        self._restart()
+        self._process.await_ready()
+
+    def _clone(self, stopping: threading.Event) -> None:
+        """Try to replace the data, and keep trying if a failed attempt has left none."""
+        self._cloner.clone()
+        while not self._layout.has_data and not stopping.wait(IDLE_POLL_INTERVAL_S):
+            if self._cloner.may_clone:
+                self._cloner.clone()
 
     def _lacks_space(self) -> bool:
         """Return whether a full disk explains the standstill, and warn if so. No repair of the data helps then."""

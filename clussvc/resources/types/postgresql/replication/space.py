@@ -9,6 +9,7 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.worker import PrimaryServer
 
 GROWTH: Final = 1.1
@@ -33,7 +34,9 @@ pg_database_size, it needs only the privileges of pg_rewind.
 
 def needed_bytes(upstream: PrimaryServer, data: GuardedPath, wal: GuardedPath | None) -> dict[GuardedPath, int]:
     """Return the space that a copy of the primary needs in each directory. Raises ClusterError."""
-    sizes, wal_bytes = json.loads(upstream.query("set jit = off", SIZES))
+    output = upstream.query("set jit = off", SIZES)
+    with parsing("psql", output):
+        sizes, wal_bytes = json.loads(output)
     needed = Counter({GuardedPath(location or data.parent): int(size * GROWTH) for location, size in sizes.items()})
     needed[wal or data.parent] += wal_bytes
     return needed

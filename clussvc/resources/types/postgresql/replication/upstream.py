@@ -6,6 +6,7 @@ The upstream is the primary or, in a standby cluster, the source. There is no ca
 from __future__ import annotations
 
 import socket
+import textwrap
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -31,6 +32,7 @@ from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import (
     Lineage,
@@ -42,6 +44,9 @@ from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 CHECKPOINT_TIMEOUT_MS: Final = 600_000
 QUERY_TIMEOUT_MS: Final = 5_000
+FAILURE_LENGTH_MAX: Final = 280
+"""The status would lose the remedy of a longer failure, because it keeps 300 characters including the error code."""
+CAUSE_LENGTH_MIN: Final = 40
 LARGE_REPLY_BYTES: Final = 20_000
 """More than a jumbo frame holds."""
 KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=2 keepalives_count=30"
@@ -119,7 +124,9 @@ class Upstream:
 
     def refuse_other_database(self, identifier: str) -> None:
         """Raise ClusterError(``data-unusable``) unless the local version and system identifier match the primary's."""
-        version, _, theirs = self.query(IDENTITY).partition("|")
+        output = self.query(IDENTITY)
+        with parsing("psql", output):
+            version, theirs = output.split("|")
         own = data.version_of(self._layout.data)
         if (version, theirs) != (own, identifier):
             raise self.unusable_error(
@@ -136,7 +143,11 @@ class Upstream:
         if not discard and origin_of(self._layout) is Origin.RESTORE:
             remedy = f"{promote}set them aside with 'cluster postgresql reinit'"
         message = f"the data in {self._layout.data} {problem}. They are kept; {remedy}"
-        self._resource.log_error(message)  # Also logged, because a long failure text is truncated.
+        self._resource.log_error(message)
+        if len(message) > FAILURE_LENGTH_MAX:
+            ending = f". They are kept; {remedy}"
+            room = max(FAILURE_LENGTH_MAX - len(ending), CAUSE_LENGTH_MIN)
+            message = textwrap.shorten(f"its data {problem}", room, placeholder=" [...]") + ending
         return ClusterError("data-unusable", message)
 
     def discard_command(self) -> str:
@@ -196,9 +207,11 @@ class Upstream:
         """Return the end of the primary's WAL and its history."""
         timeline = self.timeline()
         path = literal(f"pg_wal/{history_name(timeline)}")
-        system, offset, history = self.query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
-        ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
-        return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
+        output = self.query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS)
+        with parsing("psql", output):
+            system, offset, history = output.split("|")
+            ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
+            return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
 
     def require_large_replies(self) -> None:
         """Raise ClusterError(``leader-refuses``) if large packets are lost. No repair of the data would help then."""
@@ -212,7 +225,9 @@ class Upstream:
 
     def timeline(self) -> int:
         """Return the primary's current timeline."""
-        return int(self.query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16)
+        output = self.query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)
+        with parsing("psql", output):
+            return int(output[:8], 16)
 
     def query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
         """Run queries on the primary with psql, and return the last line of the output."""

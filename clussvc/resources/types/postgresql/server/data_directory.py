@@ -25,6 +25,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
+from clussvc.resources.types.postgresql.server.program_output import ControlFields
 
 INSTALL_ROOT: Final = "/usr/lib/postgresql"
 """Debian and its derivatives have a directory for each major version below this one."""
@@ -337,8 +338,8 @@ def version_of(directory: GuardedPath) -> str:
 
 
 def parse_control(output: str) -> dict[str, str]:
-    """Return the fields in the output of pg_controldata."""
-    return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
+    """Return the fields in the output of pg_controldata. Reading a missing one raises ClusterError."""
+    return ControlFields(output)
 
 
 def system_identifier(directory: GuardedPath) -> int:
