@@ -33,7 +33,8 @@ class Probation:
     ) -> Names:
         """Record one poll, and return the replicas on probation.
 
-        ``confirmed`` has the positions of the streaming replicas. ``stalled`` are the lost ones that are connected.
+        ``confirmed`` has the positions of the streaming replicas. ``stalled`` are the lost ones that are connected,
+        and for which commits have waited.
         """
         for name in lost & self._admitted_ms.keys():
             is_forgiven = now_ms - self._admitted_ms.pop(name) >= FORGIVEN_AFTER_MS

@@ -129,7 +129,7 @@ class ReplicaTracker:
             confirmed={name: confirmed[name] for name in streaming},
             agreed=agreed,
             lost=frozenset(lost),
-            stalled=frozenset(lost & confirmed.keys()),
+            stalled=frozenset(lost & confirmed.keys() & (required | agreed)),
         )
         return ReplicationView(
             required=required,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.replication.rules.replica_lag import ReplicaConnection, ReplicaTracker
 from clussvc.model.resources.durability import Durability
 from clussvc.replication.rules.durability import eligible
 from clussvc.replication.rules.probation import BACK_OFF_MS, FORGIVEN_AFTER_MS, Probation
@@ -55,3 +56,20 @@ def test_restarts_cause_no_back_off():
 def test_probation_is_waived_if_it_cannot_help_commits(mode, streaming, admitted):
     view = ReplicationView(required=NONE, streaming=frozenset(streaming), caught_up=NONE, on_probation=B)
     assert frozenset(admitted) == eligible(mode, view, NONE).streaming
+
+
+@pytest.mark.parametrize(("required", "on_probation"), [(B, B), (NONE, NONE)])
+def test_only_a_stall_that_held_up_commits_causes_a_back_off(required, on_probation):
+    tracker = ReplicaTracker(now_ms=0)
+
+    def poll(now_ms, confirmed):
+        connected = [ReplicaConnection(name="B", confirmed=confirmed)]
+        return tracker.evaluate(
+            now_ms=now_ms, required=required, agreed=NONE, connected=connected, written=now_ms, mark=0
+        )
+
+    poll(100, 100)
+    poll(200, 200)
+    assert B == poll(1_000, 200).lost
+    poll(1_100, 1_100)
+    assert on_probation == poll(1_200, 1_200).on_probation
