@@ -13,6 +13,7 @@ MiB, the size of the MSCS cluster log. Times are UTC.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import json
 import logging
@@ -94,9 +95,12 @@ class CappedFile:
             file.close()
 
     def _reopen(self) -> BinaryIO:
-        descriptor = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o640)
+        descriptor = os.open(self._path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o640)
         self._file = open(descriptor, "ab", buffering=0)  # noqa: SIM115 - open as long as the log
         self._size = os.fstat(descriptor).st_size
+        if self._size and os.pread(descriptor, 1, self._size - 1) != b"\n":
+            with contextlib.suppress(OSError):  # A power cut or a full disk has torn the last line.
+                self._size += self._file.write(b"\n")
         return self._file
 
 

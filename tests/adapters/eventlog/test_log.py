@@ -251,3 +251,14 @@ def test_a_log_that_cannot_be_opened_is_refused(tmp_path: Path) -> None:
     assert caught.value.code == "log-unusable"
     with pytest.raises(ClusterError, match="choose one of"):
         configure(None, level="loud")
+
+
+@pytest.mark.parametrize("earlier", [b"torn", b"torn\n"])
+def test_the_first_line_after_a_power_cut_starts_on_its_own_line(tmp_path, earlier):
+    path = tmp_path / "service.log"
+    path.write_bytes(earlier)
+    file = eventlog.CappedFile(path)
+    file.write(b"first\n")
+    file.write(b"second\n")
+    file.close()
+    assert b"torn\nfirst\nsecond\n" == path.read_bytes()
