@@ -23,6 +23,7 @@ STATE: Final = "pgbackrest"
 """The subdirectory of Folder for locks, the spool and logs."""
 DEFAULTS: Final = {
     "repo1-retention-full": "2",
+    "repo1-retention-history": "400",  # Days. By default, the manifests of expired backups stay for ever.
     "repo1-bundle": "y",
     "compress-type": "lz4",
     "start-fast": "y",
