@@ -148,7 +148,9 @@ def test_needrestart_spares_the_cluster(pair):
     servers = active.check(SERVER_PIDS)
     active.check("cd /usr/lib/x86_64-linux-gnu && cp -a libm.so.6 new && mv new libm.so.6")
     # SELinux lets needrestart write to a pipe, but not to the agent's files.
-    restarted, _, deferred = active.check("needrestart -l -r a 2>&1 | cat").partition("being deferred")
+    # It restarts firewalld, which rejects new connections to the agent until it has loaded its zones.
+    output = active.check("needrestart -l -r a 2>&1 | cat; until firewall-cmd -q --state; do sleep 1; done")
+    restarted, _, deferred = output.partition("being deferred")
     assert "systemctl restart" in restarted
     assert " clussvc.service" in deferred
     wait_served_by(active)
@@ -165,6 +167,7 @@ def test_pause_beyond_the_lease(pair, clock):
     boot = active.boot_id()
     offset_s = time.monotonic() - active.uptime_s()
     with no_commit_lost():
+        wait_witness_open(standby)
         with paused(active):
             wait_served_by(standby)
         wait_for(lambda: not floating_addresses(active), "the resumed machine has given up the addresses")
@@ -236,10 +239,7 @@ def test_patch_reboots_into_another_kernel(pair):
     losses = first.cluster("events list --kind node.down")
 
     def has_rebooted(machine):
-        try:
-            return machine.check("uname -r").strip() == newer
-        except OSError:
-            return False
+        return f"Linux version {newer} " in machine.console()
 
     with no_commit_lost():
         first.cluster(f"patch --command '{update}' --after 'firewall-cmd --state' --no-wait")
@@ -247,5 +247,6 @@ def test_patch_reboots_into_another_kernel(pair):
         wait_for(lambda: all(map(has_rebooted, pair.machines)), "both machines run the new kernel")
         wait_redundant(pair)
         print(first.cluster("patch wait"))
+    assert [machine.check("uname -r").strip() for machine in pair.machines] == [newer, newer]
     assert web_answers()
     assert first.cluster("events list --kind node.down") == losses
