@@ -64,7 +64,7 @@ def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], nod
                 replace_file(directory / name, renewed[key].encode(), mode=0o600, durable=True, temporary=temporary)
         return ""
     except (OSError, ValueError, KeyError) as problem:
-        if left >= WARN_BELOW:
+        if not timedelta() < left < WARN_BELOW:  # After the expiry, the refusal of the command has the remedy.
             return ""
         return (
             f"The certificate in {directory} expires on {end:%Y-%m-%d} and could not be renewed ({problem}). Run "
