@@ -10,6 +10,7 @@ The cache only saves time and never affects a result. Indexes are immutable and 
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import compress
@@ -18,6 +19,8 @@ from typing import Any, Protocol, TypeVar
 
 CACHED_MAX = 8
 """The number of cached indexes. Each of a few threads works on its newest one or two mappings."""
+RECENT_MAX = 100
+"""How many appended entries an index keeps apart from those that it shares with its predecessor."""
 
 
 class Named(Protocol):
@@ -93,7 +96,7 @@ def derive_index(before: Mapping[Any, V], after: Mapping[Any, V], changed: Itera
             added.append(each)
         elif not _indexed_alike(old, each):
             return
-    index = _extended(index, added) if added else index
+    index = _extended(index, added, len(before)) if added else index
     index = _relinked(index, relinked) if relinked else index
     _cache_index(after, index)
     _derivations = (
@@ -150,7 +153,7 @@ def _cache_index(objects: Mapping[Any, Any], index: Index) -> None:
 
 def _build_index(objects: Collection[Named]) -> Index:
     linked = [(None, each) for each in objects if _providers_of(each)]
-    return _relinked(_extended(Index(ids={}, positions={}), objects), linked)
+    return _relinked(_extended(Index(ids={}, positions={}), objects, 0), linked)
 
 
 def _relinked(index: Index, changes: Iterable[tuple[Named | None, Named]]) -> Index:
@@ -175,14 +178,18 @@ def _providers_of(each: Any) -> tuple[str, ...]:
     return getattr(each, "provider_names", ())
 
 
-def _extended(index: Index, added: Iterable[Named]) -> Index:
-    """Return the index with these objects appended, except for their dependencies."""
-    ids, positions, types = dict(index.ids), dict(index.positions), dict(index.types)
+def _extended(index: Index, added: Iterable[Named], count: int) -> Index:
+    """Return an index of ``count`` objects with these appended, except for their dependencies."""
+    ids: dict[str, Any] = {}
+    positions: dict[Any, int] = {}
+    types = dict(index.types)
     parallel = list(index.parallel)
     new_members: dict[Any, list[Any]] = {}
     for each in added:
-        positions[each.id] = len(positions)
-        ids.setdefault(each.name.casefold(), each.id)
+        positions[each.id] = count + len(positions)
+        name = each.name.casefold()
+        if name not in index.ids:
+            ids.setdefault(name, each.id)
         if kind := _type_of(each):
             types.setdefault(kind, each.id)
         group = _group_of(each)
@@ -193,7 +200,22 @@ def _extended(index: Index, added: Iterable[Named]) -> Index:
     members = dict(index.members)
     for group, held in new_members.items():
         members[group] = (*members.get(group, ()), *held)
-    return replace(index, ids=ids, positions=positions, members=members, parallel=tuple(parallel), types=types)
+    return replace(
+        index,
+        ids=_appended(index.ids, ids),
+        positions=_appended(index.positions, positions),
+        members=members,
+        parallel=tuple(parallel),
+        types=types,
+    )
+
+
+def _appended(entries: Mapping[Any, Any], added: dict[Any, Any]) -> Mapping[Any, Any]:
+    """Return the entries of both. A large mapping is shared, because a copy for each new object takes too long."""
+    layers: list[Any] = entries.maps if isinstance(entries, ChainMap) else [{}, entries]
+    recent = {**layers[0], **added}
+    shared = layers[1]
+    return ChainMap(recent, shared) if len(recent) <= RECENT_MAX < len(shared) else {**shared, **recent}
 
 
 def _group_of(each: Any) -> Any:

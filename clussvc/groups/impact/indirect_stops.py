@@ -8,6 +8,7 @@ from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.global_update.apply.entry import config_after
 from clussvc.global_update.updates import (
+    CreateResource,
     RemovePossibleOwner,
     SetGroupProperties,
     SetResourceProperties,
@@ -55,7 +56,7 @@ def _may_stop_groups(config: Config, update: Update, now_ms: int) -> bool:
     """Return False for the many changes that need no simulation, which is slow in a large cluster."""
     if any(isinstance(part, RemovePossibleOwner | StopNode) for part in flattened(update)):
         return True
-    if _sets_only_private(update) and not _has_constraints(config):
+    if all(map(_adds_no_constraint, flattened(update))) and not _has_constraints(config):
         return False
     after = config_after(config, update, NodeId(0), now_ms)
     if not _has_constraints(after):
@@ -64,9 +65,9 @@ def _may_stop_groups(config: Config, update: Update, now_ms: int) -> bool:
     return in_transit or bool(plan(after, now_ms=now_ms, max_decisions=1).updates)
 
 
-def _sets_only_private(update: Update) -> bool:
-    """Return whether the update only sets private properties, which give no group a constraint."""
-    return isinstance(update, SetGroupProperties | SetResourceProperties) and not update.common
+def _adds_no_constraint(update: Update) -> bool:
+    """Return whether the update only creates a resource or sets private properties."""
+    return isinstance(update, CreateResource | SetGroupProperties | SetResourceProperties) and not update.common
 
 
 def _has_constraints(config: Config) -> bool:

@@ -98,3 +98,16 @@ def _applied(config: Config, request: str, updates: list[Update]) -> Config:
     applied = apply(config, Proposal(request=RequestId(request), proposer=NodeId(1), at_ms=0, update=batch))
     assert applied.refusal is None
     return applied.config
+
+
+def test_branches_of_a_large_index_do_not_see_each_other() -> None:
+    config = EMPTY
+    index.index_of(config.groups)
+    for number in range(3 * index.RECENT_MAX):
+        branch = with_groups(config, [Group(id=GroupId("trial"), name="Dry run")])
+        config = with_groups(config, [Group(id=GroupId(f"n{number}"), name=f"New {number}")])
+        assert branch.group_named(f"new {number}") is None
+        assert config.group_named("dry run") is None
+
+    assert all(group is config.group_named(group.name) for group in config.groups.values())
+    assert {key: at for at, key in enumerate(config.groups)} == dict(index.index_of(config.groups).positions)

@@ -13,6 +13,7 @@ import dis
 import functools
 import inspect
 from collections.abc import Callable, Collection, Iterator, Mapping
+from dataclasses import dataclass, field
 from types import CodeType
 from typing import Any, Final
 
@@ -27,12 +28,30 @@ _STATUS_CALLS: Final = ("os.system", "subprocess.call", "subprocess.check_call")
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
+@dataclass(frozen=True, slots=True)
+class _Subject:
+    """A script as a cache key, because thousands of resources may share one. Its names can depend on its imports."""
+
+    path: str
+    text: bytes
+    names: tuple[tuple[str, type], ...]
+    methods: frozenset[str]
+    script: Script = field(compare=False)
+
+
 def find_mistakes(script: Script, methods: Collection[str]) -> list[str]:
     """Return all findings, each with its remedy. ``methods`` are the names that a script may call on its resource."""
+    names = tuple((name, type(value)) for name, value in script.names.items())
+    return list(_mistakes(_Subject(script.path, script.text, names, frozenset(methods), script)))
+
+
+@functools.lru_cache(maxsize=COMPILED_MAX)
+def _mistakes(subject: _Subject) -> tuple[str, ...]:
+    script = subject.script
     tree = _parse(script.text)
     finders = (_never_called, _misplaced, _bad_definitions, _useless_health_checks, _hidden_open, _undefined_names)
     found = [text for finder in (*finders, _bad_suspension) for text in finder(script, tree)]
-    return [*dict.fromkeys([*found, *_unknown_methods(tree, sorted(methods))])]
+    return tuple(dict.fromkeys([*found, *_unknown_methods(tree, sorted(subject.methods))]))
 
 
 def fatal_mistakes(script: Script) -> list[str]:
