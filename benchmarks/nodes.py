@@ -1,6 +1,6 @@
 """Cluster size benchmark: what one idle node costs, and how long a failover takes, as the number of nodes grows.
 
-``python -m benchmarks.nodes [--sizes 4,16,32,64] [--profile wan]`` forms a cluster of each size in the lab. It measures
+``python -m benchmarks.nodes [--sizes 8,16,32,64] [--profile wan]`` forms a cluster of each size in the lab. It measures
 the idle nodes, then crashes the owner of a group. A node needs about 70 MiB. Needs root, or ``unshare --user
 --map-root-user``. With ``--simulated`` the nodes run in the simulator, which allows 256. The processor time is then
 that of the simulation, for each node and simulated second, and the failover is in simulated time.
@@ -28,6 +28,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.bulk import RESULTS, SCRIPT
+from benchmarks.support.lease import lease_ms
 from benchmarks.support.usage import usage_of
 from clussvc.model.settings import PROFILES
 from cluster_cli.lab.cluster import TOKEN
@@ -110,6 +111,7 @@ def measure_real(size: int, arguments: argparse.Namespace) -> dict[str, float]:
         found = {"formed_s": round(time.monotonic() - start_s)}
         time.sleep(arguments.settle)
         found |= measure_idle(lab, arguments.seconds)
+        found["lease_ms"] = lease_ms(cluster)
         found["failover_s"] = measure_failover(cluster)
         return found | {"leases_lost": sum(node.log.read_text().count("node.releasing") for node in lab.nodes)}
 
@@ -141,8 +143,8 @@ def measure_simulated(size: int, arguments: argparse.Namespace) -> dict[str, flo
 def main() -> int:
     """Run the benchmark, print the results and save them."""
     parser = argparse.ArgumentParser(prog="nodes", description="Measure clusters of several sizes.")
-    parser.add_argument("--sizes", type=lambda text: [int(each) for each in text.split(",")], default=[4, 16, 32, 64])
-    parser.add_argument("--profile", choices=sorted(PROFILES), default="wan")
+    parser.add_argument("--sizes", type=lambda text: [int(each) for each in text.split(",")], default=[8, 16, 32, 64])
+    parser.add_argument("--profile", choices=["auto", *sorted(PROFILES)], default="wan")
     parser.add_argument("--simulated", action="store_true", help="use the simulator instead of the lab")
     parser.add_argument("--settle", type=float, default=20.0, help="seconds between forming and measuring")
     parser.add_argument("--seconds", type=float, default=20.0, help="length of the idle measurement")
@@ -150,6 +152,8 @@ def main() -> int:
         "--preloaded", action="store_true", help="fork the services from one process: faster, but they share memory"
     )
     arguments = parser.parse_args()
+    if arguments.simulated and arguments.profile == "auto":
+        parser.error("--simulated needs a fixed profile")
     if arguments.preloaded:
         Node.starter = preloaded.Started
     results = {}
