@@ -492,7 +492,7 @@ class ClusterClient:
         """
         answer = self.call("EventStream", "poll", cursor, limit, wait_ms, **({"only": dict(only)} if only else {}))
         if answer.get("lost"):
-            self.notes.append(f"Some events after {cursor} are no longer in the history of any node.")
+            self.notes.append(f"Some events after {cursor} are missing. Another node may still have them.")
         return answer["events"], answer["cursor"]
 
     def follow(

@@ -18,7 +18,7 @@ def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) ->
     """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
 
     Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
-    that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more. Unless
+    that this node missed are fetched from other nodes; ``lost`` is true if some could not be fetched. Unless
     ``holds_quorum`` is true, this node receives no new events, so continue on another.
     """
 
@@ -27,4 +27,6 @@ def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) ->
 def newest(limit: int, only: Selection = EVERYTHING) -> Events:
     """Return the newest events, oldest first, and the cursor to continue from. ``undoes`` of an event is the change
     that it undid, and ``undone_by`` is the event that has undone its change; both are 0 if there is none.
+
+    Here and in ``poll``, ``missing`` and ``notes`` name the searched periods that this node lacks, if there are any.
     """

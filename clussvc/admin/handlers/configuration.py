@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
@@ -27,6 +28,7 @@ from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.api.support import json_steps
 from clussvc.compat.win32 import Win32
+from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.undo_marks import undo_cause
 from clussvc.global_update.updates import AssignGroup, RecordUndo, Update
@@ -125,7 +127,11 @@ class ConfigurationHandler(Handler):
     def last_change(self) -> int:
         self._wait_for_history(self.config.changes)
         own = self.access.history(after=0, limit=POLL_EVENTS_MAX, only=Selection(who=self.author.who, newest=True))
-        found = raise_if_refused(last_change(own, self.author.who))
+        result = last_change(own, self.author.who)
+        notes = self._missing(0)
+        if isinstance(result, Report) and notes:
+            result = replace(result, message=" ".join([result.message, *notes]))
+        found = raise_if_refused(result)
         entry = next(entry for entry in own if entry.cursor == found)
         return next((span.start for span in spans(self.access) if span.has(entry)), found)
 
@@ -264,14 +270,14 @@ class ConfigurationHandler(Handler):
         try:
             named = self.access.history(after=cursor - 1, limit=1) if 0 < cursor < CURSOR_MAX else []
             if not named or named[0].cursor != cursor:
-                raise CannotUndo(cursor, [_NO_SUCH_EVENT])
+                raise CannotUndo(cursor, self._missing(cursor - 1, cursor + 1) or [_NO_SUCH_EVENT])
             if span and not span.operation.ended:
                 raise CannotUndo(cursor, [f"Operation {span.operation.number} is still running; cancel it first."])
             if not events:
                 raise CannotUndo(cursor, [f"It changed nothing that an export contains: {named[0].record.message}"])
             since = [each for each in since if each.cursor >= events[0].cursor]
             if len(since) != now.changes - events[0].record.number + 1:
-                raise CannotUndo(cursor, ["This node's event history lacks some later changes; try another node."])
+                raise CannotUndo(cursor, ["Some later changes are unknown.", *self._missing(cursor)])
             own = {each.cursor for each in events}
             later = [each for each in since if each.cursor not in own]
             found = state_without(now, events, later, cursor=cursor, check=not resume)
@@ -280,6 +286,10 @@ class ConfigurationHandler(Handler):
             raise Refused(CannotUndo(cursor, [f"The reason: {problem}."]).report) from problem
         except CannotUndo as problem:
             raise Refused(problem.report) from problem
+
+    def _missing(self, after: int, before: int = 0) -> list[str]:
+        """Return a note if the event history lacks events between two cursors."""
+        return describe_periods(missing_periods(self.access.history, Selection(before=before), after))
 
     def _changes_to_event(self, cursor: int) -> tuple[list[Change], list[str]]:
         now = self.config

@@ -12,14 +12,16 @@ from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler, answers
 from clussvc.admin.views import dto
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
+from clussvc.api.requests import encoded
 from clussvc.codec import from_plain
+from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.secret_events import redacted
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 
 if TYPE_CHECKING:
-    from clussvc.api.results.history import EventRow, Events, PolledEvents
+    from clussvc.api.results.history import Coverage, EventRow, Events, PolledEvents
 
 
 class EventStreamHandler(Handler):
@@ -40,12 +42,18 @@ class EventStreamHandler(Handler):
         gaps = self.access.history(after=cursor, limit=1, only=Selection(names=(GAP,), before=reached + 1))
         if gaps:
             entries, reached, lost = self._read_across_gap(gaps[0].cursor, cursor, limit, only)
+        searched = replace(only, before=reached + 1) if len(entries) == limit else only
         return {
+            **self._coverage(searched, cursor),
             "events": [dto.event_of(entry) for entry in entries],
             "cursor": reached,
             "lost": lost,
             "holds_quorum": self.access.view().holds_quorum,
         }
+
+    def _coverage(self, only: Selection, after: int) -> Coverage:
+        periods = missing_periods(self.access.history, only, after)
+        return {"missing": [*map(encoded, periods)], "notes": describe_periods(periods)} if periods else {}
 
     def _with_members(self, only: Selection) -> Selection:
         """Extend a filter for a group to its resources and instances, and one for a resource to its instances."""
@@ -90,4 +98,5 @@ class EventStreamHandler(Handler):
             {**dto.event_of(each), "undone_by": undos.undone_by(each.cursor) if each.record.changes else 0}
             for each in shown
         ]
-        return {"events": events, "cursor": last[-1].cursor if last else 0}
+        coverage = self._coverage(only, shown[0].cursor if len(shown) == limit else 0)
+        return {"events": events, "cursor": last[-1].cursor if last else 0, **coverage}

@@ -223,10 +223,9 @@ class InsightHandler(Handler):
 
     def _last(self, only: Selection) -> list[str]:
         found = self.access.history(after=0, limit=SHOWN_MAX, only=replace(only, newest=True))
-        return [f"{format_time(each.at_ms)}: {each.record.message}" for each in found] or [
-            "There are no events up to that time.",
-            *self._evidence.describe_reach(),
-        ]
+        lines = [f"{format_time(each.at_ms)}: {each.record.message}" for each in found]
+        notes = self._evidence.describe_missing(only, found[0].cursor if len(found) == SHOWN_MAX else 0)
+        return lines + notes or ["There are no events up to that time."]
 
     def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> Sections:
         names = self._evidence.names(tag_of(type(target)).lower(), [target.name]) if target else ()
@@ -251,8 +250,14 @@ class InsightHandler(Handler):
         transient = [each for each in attributes if not each.record.changes]
         requests = sorted([*requests, *transient], key=lambda each: each.cursor)
         requested = [operations.describe_operation(each) for each in reversed(requests) if each.record.author.who]
+        notes = self._evidence.describe_missing(Selection(until_ms=at_ms))
+        nothing = (
+            "No matching changes were found on this node."
+            if notes
+            else "The event history records no matching changes."
+        )
         return [
-            ("", changes or ["The event history records no matching changes.", *self._evidence.describe_reach()]),
+            ("", (changes or [nothing]) + notes),
             ("Operations, newest first:", requested[:SHOWN_MAX]),
         ]
 

@@ -6,6 +6,7 @@ from clussvc.api.requests import Encoded
 from clussvc.api.results.cluster import Simulation
 from clussvc.api.results.objects import NodeReply
 from clussvc.diagnostics.history.availability import GroupAvailability
+from clussvc.diagnostics.history.coverage import MissingPeriod
 from clussvc.diagnostics.history.timeline import TimelineRow
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
@@ -53,7 +54,14 @@ class EventRow(TypedDict):
     undone_by: NotRequired[int]
 
 
-class Events(TypedDict):
+class Coverage(TypedDict):
+    """The searched periods that the answering node lacks, and a note about them. Both are absent if there are none."""
+
+    missing: NotRequired[list[Encoded[MissingPeriod]]]
+    notes: NotRequired[list[str]]
+
+
+class Events(Coverage):
     events: list[EventRow]
     cursor: int
 

@@ -375,11 +375,13 @@ def by_relevance(
     return sorted(others, key=lambda each: each[1].kind != "resource" or each[1].object not in names)
 
 
-def preceding_changes(group: str, outage: Outage, entries: Sequence[HistoryEntry]) -> Iterator[str]:
+def preceding_changes(
+    group: str, outage: Outage, entries: Sequence[HistoryEntry], *, is_complete: bool = True
+) -> Iterator[str]:
     """List recent changes that may have caused a failure. ``entries`` are those of the group and its resources.
 
     Only a likely cause comes with its undo. The group's setup is left out, and so is everything but the failing
-    resources if the outage began with the loss of a node.
+    resources if the outage began with the loss of a node. Only complete entries prove that nothing was changed.
     """
     failures = [each for each in outage.steps if each.record.name == "resource.failed"]
     failed = {each.record.object: each for each in failures}
@@ -402,7 +404,8 @@ def preceding_changes(group: str, outage: Outage, entries: Sequence[HistoryEntry
     others = by_relevance(changes, failed, suspects[:CHANGES_MAX])
     if not others:
         period = "after it first came online" if set_up in recent else "in the preceding 24 hours"
-        yield from () if suspects or is_node_loss else [f"{group} was not changed {period}."]
+        if is_complete and not suspects and not is_node_loss:
+            yield f"{group} was not changed {period}."
         return
     shown = f" ({CHANGES_MAX} of {len(others)})" if others[CHANGES_MAX:] else ""
     yield f"{'Other changes' if suspects else 'Changes'} in the preceding 24 hours{shown}, which may be unrelated:"

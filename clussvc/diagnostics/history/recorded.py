@@ -11,7 +11,8 @@ from clussvc.diagnostics.snapshot import History, SuspectedChange
 from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.records import HistoryEntry, Selection
+from clussvc.model.outages.retention import Retained
+from clussvc.model.records import GAP, HistoryEntry, Selection
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import format_time
 
@@ -33,12 +34,12 @@ class RecordedHistory(History):
         self._names = None if group is None else frozenset(related_names(config, group))
         self._results: dict[Selection, Sequence[HistoryEntry]] = {}
 
-    def _newest(
-        self, objects: Sequence[str], names: tuple[str, ...] = (), limit: int = EVENTS_MAX
-    ) -> Sequence[HistoryEntry]:
+    def _newest(self, objects: Sequence[str]) -> Sequence[HistoryEntry]:
+        return self._read(objects, Selection(objects=tuple(dict.fromkeys(objects)), newest=True), EVENTS_MAX)
+
+    def _read(self, objects: Sequence[str], only: Selection, limit: int) -> Sequence[HistoryEntry]:
         if self._names is not None and self._names.isdisjoint(objects):
             return ()
-        only = Selection(objects=tuple(dict.fromkeys(objects)), names=names, newest=True)
         if only not in self._results and len(self._results) < QUERIES_MAX:
             self._results[only] = self._query(only, limit)
         return self._results.get(only, ())
@@ -50,7 +51,9 @@ class RecordedHistory(History):
         """Return the author of the last request for the resources or their groups, if it was one to stop."""
         members = [one for each in resources for one in self._with_parent(each)]
         names = [name for each in members for name in (each.name, self._config.groups[each.group].name)]
-        for last in self._newest(names, _REQUESTS, 1):
+        # A gap is an event of the cluster. If it comes last, it may hide a later request.
+        requests = Retained(objects=(*dict.fromkeys(names), self._config.name), names=(*_REQUESTS, GAP), newest=True)
+        for last in self._read(names, requests, 1):
             author = last.record.author
             if author.who and last.record.name.endswith("offline"):
                 return f"by {author.who} at {format_time(last.at_ms)} ({author.why or 'no reason was given'})"

@@ -192,10 +192,7 @@ def rollback(session: Session, when: str) -> Screen:
     cursor = int(when) if when.isdecimal() else _cursor_at(session, common.converted("WHEN", TIME, when), when)
     if when.isdecimal() and not _is_event(session, cursor):
         if session.on_risk != "warn":
-            message = (
-                f"This node has no event {when}, so nothing was changed. Use the number in the column EVENT of "
-                "'cluster events list', not the ID. An age needs a unit, as in 30min."
-            )
+            message = f"This node has no event {when}, so nothing was changed. {_why_no_event(session, cursor)}"
             raise CommandFailed(Win32.INVALID_STATE, message, "cannot-undo")
         session.print_warning(
             f"Warning: This node has no event {cursor}. The target is the configuration before all events with a "
@@ -210,6 +207,15 @@ def _is_event(session: Session, cursor: int) -> bool:
         return False
     found = session.call(api.event_stream.poll(cursor - 1, 1, 0))["events"]
     return bool(found) and found[0]["cursor"] == cursor
+
+
+def _why_no_event(session: Session, cursor: int) -> str:
+    """Return the missing period that contains this number, or else the likely mistake."""
+    if 0 < cursor < 10**18:
+        answer = session.call(api.event_stream.poll(cursor - 1, 1, 0))
+        if any(period["after"] < cursor for period in answer.get("missing", ())):
+            return " ".join(answer["notes"])
+    return "Use the number in the column EVENT of 'cluster events list', not the ID. An age needs a unit, as in 30min."
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:

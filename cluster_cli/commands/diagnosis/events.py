@@ -6,8 +6,8 @@ import csv
 import io
 import itertools
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX
@@ -19,6 +19,9 @@ from cluster_cli.commands.kinds import TIME, Number, Word
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import Events
 
 EVENTS_SHOWN: Final = 50
 LIMIT: Final = Number("count", 1, POLL_EVENTS_MAX)
@@ -54,7 +57,14 @@ def list_(
     if as_csv and follow:
         raise UsageError("--csv cannot be combined with --follow.")
     only = {name: value for name, value in filters.items() if value}
-    events, cursor = _read(session, limit or EVENTS_SHOWN, after, only)
+    answer = _read(session, limit or EVENTS_SHOWN, after, only)
+    events = answer["events"]
+    cursor = answer["cursor"]
+    for note in answer.get("notes", ()):
+        if follow:
+            session.print_warning(f"Warning: {note}")
+        else:
+            session.note(note)
     if not events and (only or after is not None):
         from cluster_cli.inputs.event_filters import explain_no_match
 
@@ -66,25 +76,29 @@ def list_(
         for line in as_json if session.json else _lines(session, endless):
             print(line, flush=True)
     lines = [*_lines(session, events), *([] if session.linux else ["", f"Cursor: {cursor}"])]
-    return Screen(text=_as_csv(events) if as_csv else "\n".join(lines), data={"events": events, "cursor": cursor})
+    data = {key: value for key, value in answer.items() if key in ("events", "cursor", "missing", "notes")}
+    return Screen(text=_as_csv(events) if as_csv else "\n".join(lines), data=data)
 
 
-def _read(
-    session: Session, limit: int, after: int | None, only: Mapping[str, Any]
-) -> tuple[Sequence[Mapping[str, Any]], int]:
+def _read(session: Session, limit: int, after: int | None, only: Mapping[str, Any]) -> Events:
     """Return the newest events or those after a cursor, and the next cursor."""
     # 'cluster events' is valid in both syntaxes, and so is this spelling of the options.
     if after is not None:
-        events, cursor = session.client.events(after, limit=limit, only=only)
-        if len(events) == limit and session.client.events(cursor, limit=1, only=only)[0]:
+        page = session.call(api.event_stream.poll(after, limit, 0, only=Selection(**only)))
+        cursor = page["cursor"]
+        if page.get("lost") and "missing" not in page:  # Earlier releases do not name the period.
+            session.note(f"Some events after {after} are missing.")
+        if len(page["events"]) == limit and session.client.events(cursor, limit=1, only=only)[0]:
             session.note(f"The list ends at the limit of {limit}. Continue with --after={cursor}.")
-        return events, cursor
+        elif any(cursor <= period["before"] for period in page.get("missing", ())):
+            session.note(f"The search stopped at the missing events. Continue with --after={cursor}.")
+        return page
     requested = min(limit + 1, POLL_EVENTS_MAX)
     answer = session.call(api.event_stream.newest(requested, only=Selection(**only)))
     if len(answer["events"]) == requested:
         remedy = f"Raise it, up to --limit={POLL_EVENTS_MAX}, or read from the oldest with --after=0."
         session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
-    return answer["events"][-limit:], answer["cursor"]
+    return {**answer, "events": answer["events"][-limit:]}
 
 
 def _lines(session: Session, events: Iterable[Mapping[str, Any]]) -> Iterator[str]:

@@ -14,6 +14,7 @@ from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.history import absences, availability, dates, incidents, operations, past
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
+from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.outages import (
     FARM_FAILED,
@@ -73,12 +74,9 @@ class EvidenceCollector:
         """Return the given names together with the objects' former names."""
         return self._reader.names(kind, present)
 
-    def describe_reach(self) -> list[str]:
-        """Say where the event history begins, unless it reaches back to the creation of the cluster."""
-        oldest = self._access.history(after=0, limit=1)
-        if not oldest or oldest[0].record.name == "cluster.formed":
-            return []
-        return [f"This node's event history begins at {format_time(oldest[0].at_ms)}."]
+    def describe_missing(self, only: Selection, after: int = 0) -> list[str]:
+        """Return a note if the event history lacks a part of the searched period."""
+        return describe_periods(missing_periods(self._access.history, only, after))
 
     def logs(self, since_ms: int, until_ms: int, cursors: Collection[int] = ()) -> dict[str, list[LogLine]]:
         """Return the notable service log lines of each node that answers."""
@@ -203,7 +201,7 @@ class EvidenceCollector:
                 outages = [each for each in outages if each.began_ms < at_ms + NEAR_MS]
         if not outages:
             result += [] if at_ms else [f"The event history has no outage of {group.name}."]
-            if at_ms < excerpt.began_ms and self.describe_reach():
+            if at_ms < excerpt.began_ms and self.describe_missing(Selection(until_ms=excerpt.began_ms)):
                 result.append(f"This node's record of outages begins at {format_time(excerpt.began_ms)}.")
             result += excerpt.omissions(at_ms)
             return [("", result + self._gaps(then.placed.cursor if at_ms and then.placed else 0))]
@@ -224,12 +222,20 @@ class EvidenceCollector:
             sentences += self._from_own_log(outage, logs)
         maintenance = self._maintenance(group, outage)
         sentences += [*missing, *operations.describe_maintenance(group.name, outage, maintenance)]
-        if any(each.record.name == "resource.failed" for each in outage.steps):
-            if self._access.history(after=0, limit=1, only=Selection(before=outage.steps[0].cursor + 1)):
-                sentences += past.preceding_changes(group.name, outage, self._with_changes(group, outage, own))
-            else:
-                sentences.append("This node's event history does not have the configuration changes of that time.")
+        sentences += self._preceding_changes(group, outage, own)
         return sentences, past.outage_steps(outage, [*self.newest(nets, 1), *maintenance], lines)
+
+    def _preceding_changes(self, group: Group, outage: Outage, own: Sequence[HistoryEntry]) -> list[str]:
+        """Describe the changes before the outage's resource failures, as far as this node has them."""
+        failures = [step for step in outage.steps if step.record.name == "resource.failed"]
+        if not failures:
+            return []
+        entries = self._with_changes(group, outage, own)
+        searched = Selection(since_ms=failures[0].at_ms - past.CHANGES_LOOKBACK_MS, before=failures[-1].cursor)
+        created = next((entry.cursor for entry in entries if entry.record.name == "group.created"), 0)
+        notes = self.describe_missing(searched, created)
+        sentences = list(past.preceding_changes(group.name, outage, entries, is_complete=not notes))
+        return sentences + [f"Changes before the failure may be missing. {note}" for note in notes]
 
     def _with_changes(self, group: Group, outage: Outage, own: Sequence[HistoryEntry]) -> Sequence[HistoryEntry]:
         """Add the group's other events around an outage. An instance's changes are recorded under its parent."""
@@ -280,7 +286,7 @@ class EvidenceCollector:
             first = [f"{format_time(e.at_ms)}: {e.record.message}" for e in events[:1] if not at_ms or e.at_ms <= at_ms]
             return first or [
                 f"This node's event history has no events of {name} up to that time.",
-                *self.describe_reach(),
+                *self.describe_missing(Selection(until_ms=at_ms)),
             ]
         back = [each for each in events if each.record.name == "node.up" and each.cursor > loss.steps[0].cursor]
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == name)
@@ -365,7 +371,9 @@ class EvidenceCollector:
                     "although other nodes may have quorum and run them."
                 )
         if first_ms > since_ms:
-            notes.append(f"This node's event history begins at {format_time(first_ms)}; earlier time is not counted.")
+            notes.append(
+                f"This node's record of outages begins at {format_time(first_ms)}; earlier time is not counted."
+            )
         gaps = [each for each in entries[1:] if each.record.name == GAP and each.at_ms > since_ms]
         notes += [
             f"This node missed events before {format_time(each.at_ms)}, and that time is not counted. Another node may "

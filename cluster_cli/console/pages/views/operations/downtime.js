@@ -37,12 +37,14 @@ async function load({ sinceMs, untilMs }, matching) {
   const matches = ({ name }) => name.toLowerCase().includes(matching.toLowerCase());
   const within = (row) => ({ ...row, gaps: row.gaps.filter((each) => each.began_ms <= availability.until_ms) });
   const worstFirst = (a, b) => (a.percent ?? 101) - (b.percent ?? 101) || a.name.localeCompare(b.name);
+  // Outages are kept longer than other events.
+  const firstMs = Math.min(oldest.data.events[0]?.at_ms ?? 0, ...rows.map((each) => each.gaps[0].began_ms));
   return {
     matches,
     rows: rows.map(within).filter((each) => each.gaps.length > 0 && matches(each)),
     groups: availability.groups.filter(matches).sort(worstFirst),
     notes: availability.notes,
-    sinceMs: Math.max(sinceMs, oldest.data.events[0]?.at_ms ?? 0),
+    sinceMs: Math.max(sinceMs, firstMs),
     untilMs: availability.until_ms,
   };
 }

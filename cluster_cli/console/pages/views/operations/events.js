@@ -140,8 +140,8 @@ export class EventList {
     this.panel.clear();
   }
 
-  // Returns a page of events, newest first, and the cursor to continue from, or 0. The service cannot filter by text or
-  // severity, so that is done here, on a limited number of events at a time.
+  // Returns a page of events, newest first; the cursor to continue from, or 0; and notes about missing periods. The
+  // service cannot filter by text or severity, so that is done here, on a limited number of events at a time.
   async find() {
     const { sinceMs, untilMs } = this.period.span;
     const [kind, words] = [this.kind.value, this.search.value.toLowerCase().split(/\s+/).filter(Boolean)];
@@ -151,19 +151,22 @@ export class EventList {
       (!["warning", "error"].includes(kind) || ["error", kind].includes(event.severity)) &&
       words.every((word) => `${event.name} ${event.message}`.toLowerCase().includes(word));
     const [found, limit] = [[], kind || words.length ? BATCH : SHOWN + 1];
+    const missing = new Set();
     let before = this.before.at(-1) ?? 0;
     for (let count = 0; count < BATCHES_MAX; count++) {
-      const { events } = await query("EventStream", "newest", limit, { ...only, numbered: kind === "changes", before });
+      const batch = { ...only, numbered: kind === "changes", before };
+      const { events, notes = [] } = await query("EventStream", "newest", limit, batch);
+      for (const note of notes) missing.add(note);
       found.push(...events.filter(matches).reverse());
-      if (found.length > SHOWN) return [found.slice(0, SHOWN), found[SHOWN - 1].cursor];
-      if (events.length < limit) return [found, 0];
+      if (found.length > SHOWN) return [found.slice(0, SHOWN), found[SHOWN - 1].cursor, missing];
+      if (events.length < limit) return [found, 0, missing];
       before = events[0].cursor;
     }
-    return [found, before];
+    return [found, before, missing];
   }
 
   async page() {
-    const [events, next] = await this.find();
+    const [events, next, missing] = await this.find();
     const turn = (before) => () => {
       this.before = before;
       this.panel.load();
@@ -177,6 +180,7 @@ export class EventList {
       : "No events match.";
     return [
       await eventTable(events, this.state.cluster.name, nothing),
+      missing.size > 0 && h("p.card-footer", [...missing].join(" ")),
       buttons.length > 0 && h("div.card-footer", row(buttons)),
     ];
   }

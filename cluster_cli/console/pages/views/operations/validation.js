@@ -89,12 +89,12 @@ async function recurring() {
 }
 
 async function recentChanges({ cluster }) {
-  const { events } = await query("EventStream", "newest", CHANGES_SEARCHED, { numbered: true });
+  const { events, notes = [] } = await query("EventStream", "newest", CHANGES_SEARCHED, { numbered: true });
   const changes = events
     .filter((each) => each.who)
     .reverse()
     .slice(0, CHANGES_SHOWN);
-  return eventTable(changes, cluster.name, "There are no recent changes.");
+  return eventTable(changes, cluster.name, notes.join(" ") || "There are no recent changes.");
 }
 
 async function disks() {

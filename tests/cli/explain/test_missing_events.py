@@ -1,0 +1,83 @@
+"""A search of an incomplete event history names the periods that the node lacks."""
+
+import csv
+import json
+from dataclasses import replace
+
+import pytest
+
+from clussvc.model.records import GAP, HistoryEntry, Record
+from tests.cli.syntax.test_linux_style import access, run
+
+__all__ = ["access", "run"]
+
+LACKS = "This node's event history lacks events"
+SEARCHES = (
+    "explain WEB --changes",
+    "explain NODE2 --changes",
+    "events list --object APP",
+    "events list --object APP --after 0",
+    "events /object:APP",
+)
+
+
+@pytest.fixture
+def cluster(run):
+    """Return a function that runs commands on a cluster with one resource, and returns the last output."""
+
+    def checked(*lines, status=0):
+        for line in lines:
+            done = run(line)
+            assert status == done.exit_code, done.output
+        return done.output
+
+    checked("group create WEB", "resource create APP --group WEB --type 'Generic Script' ScriptFilepath=/s.py")
+    return checked
+
+
+@pytest.fixture(params=["overflow", "gap", "added later"])
+def lost(request, cluster, access):
+    """Make a change that the node lacks, and return the number of its event."""
+    history = access._history
+    known = len(history)
+    cluster("group GONE /create", "group GONE /delete", "res APP /prop RestartAction=0")
+    last = history[-1]
+    del history[known if request.param == "gap" else 0 :]
+    if request.param != "overflow":
+        gap = Record(name=GAP, message="", kind="cluster", object="")
+        history.append(HistoryEntry(cursor=last.cursor // 1_000 * 1_000 + 999, at_ms=last.at_ms, record=gap))
+    cluster("group LATER /create", "group LATER /prop Description=1", "group LATER /prop Description=2")
+    return last.cursor
+
+
+def test_a_complete_history_has_no_note(cluster):
+    for line in SEARCHES:
+        assert LACKS not in cluster(line), line
+
+
+def test_searches_name_the_missing_period(cluster, lost):
+    for line in SEARCHES:
+        assert LACKS in cluster(line), line
+    assert LACKS in cluster("events list --object GONE", status=4)
+
+
+def test_searches_of_a_complete_part_have_no_note(cluster, access, lost):
+    history = access._history
+    history[-1] = replace(history[-1], at_ms=4_200_000_000_000)
+    for options in ("--limit 1", f"--after {history[-2].cursor}", "--since 2100-01-01"):
+        assert LACKS not in cluster(f"events list {options}"), options
+
+
+def test_a_missing_event_is_not_taken_for_an_id(cluster, lost):
+    for verb in ("undo", "rollback"):
+        output = cluster(f"config {verb} {lost}", status=1)
+        assert LACKS in output and "not the ID" not in output
+        assert "not the ID" in cluster(f"config {verb} {lost + 1_500}", status=1)
+
+
+def test_csv_and_json_stay_valid(run, lost):
+    done = run("events list --csv")
+    assert {9} == {len(row) for row in csv.reader(done.stdout.splitlines())}
+    assert LACKS in done.stderr
+    (period,) = json.loads(run("events list --output json").stdout)["missing"]
+    assert period["after"] < lost < period["before"]
