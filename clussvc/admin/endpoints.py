@@ -55,7 +55,7 @@ class UnixEndpoint:
                 "service-not-running",
                 f"The local cluster service does not answer at {self.path} ({problem.strerror or problem}). Start it "
                 "with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to another "
-                "machine. If this machine is not a node yet, create or join a cluster first.",
+                "machine. If this machine is not a node yet, or was evicted, create or join a cluster first.",
                 retryable=True,
             ) from problem
         return connected

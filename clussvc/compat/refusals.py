@@ -43,6 +43,7 @@ SENTENCES: Final = {
     "core-group-not-parallel": (
         "Group {name!r} belongs to the cluster itself and runs on one node; make another group parallel."
     ),
+    "credential-limit": "This cluster already has {limit} {what}, the maximum.",
     "dependency-cycle": "This dependency would close a circle: {path}. Remove one of these dependencies first.",
     "dependency-not-found": (
         "{resource!r} does not depend on {provider!r}; 'cluster res NAME /listdep' lists what it depends on."

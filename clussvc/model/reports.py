@@ -703,6 +703,18 @@ def limit_reached(what: str, limit: int) -> Report:
     )
 
 
+def credential_limit_reached(what: str, limit: int) -> Report:
+    """A table of credentials is full, and a revocation makes room."""
+    return Report.of(
+        "limit-reached",
+        Win32.INVALID_PARAMETER,
+        "This cluster already has {limit} {what}, the maximum. Revoke one that is no longer needed.",
+        "credential-limit",
+        limit=limit,
+        what=what,
+    )
+
+
 def bad_argument(template: str, message_id: str = "", /, **fields: object) -> Report:
     """An argument of a command is invalid. The arguments are those of a :class:`Message`, or a finished message."""
     message = Message(template, message_id, **fields) if fields or message_id else template

@@ -69,6 +69,7 @@ def _table(*columns: tuple[str, int]) -> Table:
 
 CHECKPOINTS: Final = _table(("Path", 40), ("Saved On", 15), ("Bytes", 7))
 CERTIFICATES: Final = _table(("Name", 24), ("Key", 16), ("Role", 14), ("Status", 7))
+DATED_CERTIFICATES: Final = Table((*CERTIFICATES.columns, Column("Expires", 23)))
 SESSIONS: Final = _table(
     ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
 )
@@ -77,7 +78,7 @@ STRESS: Final = _table(("Group", 20), ("Step", 30), ("Times", 5), ("Median", 9),
 HEALTH: Final = _table(("Group", 20), ("Node", 15), ("Desired", 7), ("Observed", 16), ("Health", 8))
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
 ENDPOINTS: Final = _table(("Node", 15), ("URL", 40))
-TOKENS: Final = _table(("Name", 20), ("Role", 13), ("Expires", 20), ("Created by", 16))
+TOKENS: Final = _table(("Name", 20), ("Role", 13), ("Expires", 23), ("Created by", 16))
 RESOURCE_TEST: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
 
 KIND_HEADERS: Final[Mapping[str, str]] = {

@@ -50,8 +50,15 @@ def list_certificates(session: Session, name: str | None) -> Screen:
     """List the issued certificates, or those with one name."""
     issued = session.call(api.upkeep.certificates())
     shown = [one for one in issued if not name or one["name"].casefold() == name.casefold()]
-    rows = ((one["name"], one["key"] or "(all others)", one["role"], _status(one)) for one in shown)
-    return Screen(text="\n".join(render.CERTIFICATES.lines(rows)), data=shown)
+    rows = []
+    for certificate in shown:
+        row = [certificate["name"], certificate["key"] or "(all others)", certificate["role"], _status(certificate)]
+        if session.linux:
+            expires_ms = certificate.get("expires_ms")
+            row.append(render.utc(expires_ms) if expires_ms else "-")
+        rows.append(row)
+    table = render.DATED_CERTIFICATES if session.linux else render.CERTIFICATES
+    return Screen(text="\n".join(table.lines(rows)), data=shown)
 
 
 @change("certificate revoke")

@@ -9,7 +9,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import CreateApiToken, RevokeApiToken
 from clussvc.model.config import Config
-from clussvc.model.reports import Report, limit_reached, object_exists
+from clussvc.model.reports import Report, credential_limit_reached, object_exists
 from clussvc.model.security.api_tokens import ApiToken
 
 API_TOKENS_MAX: Final = 500
@@ -26,7 +26,7 @@ def create_api_token(config: Config, update: CreateApiToken, at_ms: int) -> Resu
         oldest = min(config.api_tokens, key=lambda known: known.expires_ms)
         # The new expiry comes from the clocks of several nodes, and so limits a proposer's clock that is far ahead.
         if config.level < FORGETTING_LEVEL or oldest.expires_ms >= min(at_ms, token.expires_ms):
-            return limit_reached("API tokens", API_TOKENS_MAX)
+            return credential_limit_reached("API tokens", API_TOKENS_MAX)
         config = _without(config, oldest)
         note = f" The expired token {oldest.name} was removed."
     rights = token.role

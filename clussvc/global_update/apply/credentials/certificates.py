@@ -17,7 +17,7 @@ from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
 from clussvc.model.config import Certificate, Config
 from clussvc.model.messages import Suggestion
-from clussvc.model.reports import Report, Severity, bad_argument, limit_reached
+from clussvc.model.reports import Report, Severity, bad_argument, credential_limit_reached, limit_reached
 
 CERTIFICATES_MAX: Final = 2_000
 """The maximum number of certificates. The same number of revoked names may be stored in addition."""
@@ -69,8 +69,9 @@ def _with_room(config: Config, table: tuple[Certificate, ...], expired: list[Cer
 
 
 def _table_full(config: Config) -> Report:
-    what = "certificates" if config.level < FORGETTING_LEVEL else "certificates that are neither revoked nor expired"
-    return limit_reached(what, CERTIFICATES_MAX)
+    if config.level < FORGETTING_LEVEL:
+        return limit_reached("certificates", CERTIFICATES_MAX)
+    return credential_limit_reached("certificates that are neither revoked nor expired", CERTIFICATES_MAX)
 
 
 def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:

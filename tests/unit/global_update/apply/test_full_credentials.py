@@ -39,6 +39,7 @@ def test_only_the_first_certificate_to_expire_makes_room():
     config = full(revoked=False)
 
     assert "limit-reached" == handle(config, BOB, 50).code
+    assert "Revoke one" in handle(config, BOB, 50).message
     assert {config.certificates[1]} == set(config.certificates) - set(handle(config, BOB, 300).config.certificates)
 
 
@@ -76,4 +77,5 @@ def test_an_expired_token_makes_room():
 
     assert replace(EMPTY, api_tokens=(*table[1:], token)) == handle(config, update, 5_000).config
     assert "limit-reached" == handle(config, update, 50).code
+    assert "Revoke one" in handle(config, update, 50).message
     assert "limit-reached" == handle(replace(config, level=3), update, 5_000).code
