@@ -33,7 +33,7 @@ from clussvc.global_update.format_versions import (
     LATER_FIELDS,
     declarations_in,
     format_of_proposal,
-    later_values,
+    later_defaults,
     new_fields_of,
 )
 from clussvc.global_update.recent_requests import without_prose
@@ -198,15 +198,28 @@ def digest_of(*parts: object) -> bytes:
 
 def _without_unused_fields(value: object) -> object:
     """Return part of the configuration without the unused fields that older releases do not have."""
-    if value is None or isinstance(value, (str, int, tuple)):
+    if isinstance(value, _PLAIN_TYPES):
         return value
-    if isinstance(value, Mapping) and value and _has_later_fields(next(iter(value.values()))):
-        return {key: _without_unused_fields(each) for key, each in value.items()}
     if not _has_later_fields(value):
+        if isinstance(value, Mapping) and value and _has_later_fields(next(iter(value.values()))):
+            return {key: _without_unused_fields(each) for key, each in value.items()}
         return without_unused_traits(value)
-    unused = {*LATER_FIELDS.get(find_tag(type(value)), ())} - later_values(value).keys()
-    named = ((field.name, getattr(value, field.name)) for field in fields(value))  # type: ignore[arg-type]
-    return {name: _without_unused_fields(each) for name, each in named if name not in unused}
+    used = {}
+    for name, unused in _unused_values(type(value)):  # type: ignore[arg-type]  # classes can be hashed
+        part = getattr(value, name)
+        if unused is MISSING or part != unused:
+            used[name] = part if isinstance(part, _PLAIN_TYPES) else _without_unused_fields(part)
+    return used
+
+
+_PLAIN_TYPES: Final = (str, int, type(None), tuple)
+
+
+@cache
+def _unused_values(cls: type[Any]) -> tuple[tuple[str, object], ...]:
+    """Return each field with the value at which it is left out, or with MISSING if it never is."""
+    defaults = later_defaults(cls)  # type: ignore[arg-type]  # classes can be hashed
+    return tuple((field.name, defaults.get(field.name, MISSING)) for field in fields(cls))
 
 
 def without_unused_traits(value: object) -> object:

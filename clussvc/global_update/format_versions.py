@@ -266,17 +266,15 @@ def allowed_at_level(config: Config | None, update: Update) -> bool:
 
 def later_values(obj: object) -> dict[str, Any]:
     """Return the fields of a configuration object that were added after release 0.1.0 and differ from their default."""
-    return {
-        field.name: getattr(obj, field.name)
-        for field in _later_fields_of(type(obj))  # type: ignore[arg-type]  # classes can be hashed
-        if getattr(obj, field.name) != _default(field)
-    }
+    defaults = later_defaults(type(obj))  # type: ignore[arg-type]  # classes can be hashed
+    return {name: getattr(obj, name) for name, default in defaults.items() if getattr(obj, name) != default}
 
 
 @cache
-def _later_fields_of(cls: type[Any]) -> tuple[Field[Any], ...]:
+def later_defaults(cls: type[Any]) -> Mapping[str, Any]:
+    """Return the default of each field of a class that was added after release 0.1.0."""
     names = LATER_FIELDS.get(find_tag(cls), ())
-    return tuple(field for field in fields(cls) if field.name in names) if names else ()
+    return {field.name: _default(field) for field in fields(cls) if field.name in names} if names else {}
 
 
 def _default(field: Field[Any]) -> Any:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import cache
 from typing import Final
 
 from clussvc import codec
@@ -134,6 +135,7 @@ def _results(
     """Yield the resources and the answers of each request. Nodes that do not answer are added to ``unreachable``."""
     probes = [probe for each in resources if (probe := probing.probe_for(config, each, access.node_id()))]
     deadline_s = time.monotonic() + TIMEOUT_S
+    redactor = cache(lambda: Redactor(secret_texts(config)))  # It reads every object, and is rarely needed.
     for some in _batches(probes):
         probed = [config.resources[each.resource] for each in some]
         owners = {each.id: probing.probed_on(config, each) for each in probed}
@@ -152,20 +154,19 @@ def _results(
             if "silent" in answer:
                 unreachable[name] = _no_answer_reason(answer["silent"])
             else:
-                answers[names[name]] = _activities(config, answer.get("active", {}))
+                answers[names[name]] = _activities(redactor, answer.get("active", {}))
             if warnings is not None:
                 for text, remedy in answer.get("warnings", ()):
                     warnings.setdefault((text, remedy), []).append(name)
         yield probed, answers
 
 
-def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:
+def _activities(redactor: Callable[[], Redactor], plain: object) -> dict[ResourceId, Activity]:
     """Parse one node's answer and redact it: agents may print their parameters, even secrets that are not
     stored yet.
     """
     found = codec.from_plain(dict[ResourceId, Activity], plain)
-    redactor = Redactor(secret_texts(config) if found else ())
-    return {resource: replace(each, text=redactor.redact(each.text)) for resource, each in found.items()}
+    return {resource: replace(each, text=redactor().redact(each.text)) for resource, each in found.items()}
 
 
 def _no_answer_reason(answer: str) -> str:
