@@ -28,6 +28,7 @@ COLUMNS: Final = (
 _CURSOR_MAX: Final = 2**63 - 1
 _PAIRS_MAX: Final = 20_000
 """Beyond this many combinations of an object and an event name, looking up each is slower than filtering."""
+_PHRASES_MAX: Final = 200
 _SEVERITIES: Final = {severity.value: severity for severity in Severity}
 
 Condition = tuple[str, Sequence[object]]
@@ -47,9 +48,10 @@ def read_events(connection: Connection, after: int, limit: int, only: Selection)
     sources = [f"{_indexed('events', only)} LEFT JOIN event_details USING (cursor)"]
     if is_retained:
         sources.append(_indexed("outage_events", only))
+    columns = COLUMNS.replace("changes", "NULL") if isinstance(only, Retained) and not only.needs_changes else COLUMNS
     rows: list[Any] = []
     for source in sources:
-        query = f"SELECT {COLUMNS} FROM {source} WHERE {where} ORDER BY cursor {order} LIMIT ?"
+        query = f"SELECT {columns} FROM {source} WHERE {where} ORDER BY cursor {order} LIMIT ?"
         rows += connection.exec_driver_sql(query, values).all()
     rows.sort(key=lambda row: (row[0], row[2] != GAP))  # The states at a gap follow it.
     return [*map(_entry, rows[-limit:] if only.newest else rows[:limit])]
@@ -81,6 +83,8 @@ def _conditions(only: Selection) -> Iterator[Condition]:
     if isinstance(only, Mentioning):
         # JSON escapes could hide a word. A rename changes Name or NodeName.
         yield "mentions(changes, ?)", ["|".join(map(re.escape, (*only.words, "\\", 'name",')))]
+    if isinstance(only, Retained) and 0 < len(only.phrases) <= _PHRASES_MAX:
+        yield f"({' OR '.join(['instr(message, ?)'] * len(only.phrases))})", only.phrases
     if only.objects:
         yield one_of("object", only.objects[:29_000])
     if only.names:

@@ -7,20 +7,21 @@ has one to start from.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from sqlalchemy import Connection
 
+from clussvc.compat.resource_events import DELETED, MOVED, group_joined, group_left
 from clussvc.configdb import tables
 from clussvc.configdb.bulk import inserting
 from clussvc.configdb.event_queries import COLUMNS, FILLED, one_of, read_events
 from clussvc.configdb.rows import detail_row, event_row
 from clussvc.diagnostics.history.availability import RENAMES
 from clussvc.diagnostics.history.incidents import RETAINED_EVENTS
-from clussvc.diagnostics.history.names import Renames
-from clussvc.diagnostics.history.states import FIRST, recorded_states
+from clussvc.diagnostics.history.membership import KINDS, Key, Members, Membership
+from clussvc.diagnostics.history.states import FIRST, JOINED, network_name, recorded_states
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.outages.retention import BASELINE, READ_MAX, STATE, TRIMMED, Retained
@@ -45,6 +46,13 @@ _NO_DETAILS: Final = {"who": "", "place": "", "why": "", "changes": (), "number"
 _RETAINED: Final = frozenset(RETAINED_EVENTS)
 
 
+class _Position(NamedTuple):
+    cursor: int
+    at_ms: int
+    name: str
+    key: Key
+
+
 class OutageHistory:
     """The writer of the table. Use it inside the store's transactions, and discard it if one fails."""
 
@@ -53,6 +61,8 @@ class OutageHistory:
         self._connection = connection
         self._object_events_max = object_events_max
         self._since_state: Counter[GroupId] = Counter()
+        self._addresses: dict[str, tuple[GroupId, str]] = {}
+        """The group and the network with which each address was last recorded."""
         self._since_trim = object_events_max
         self._lacks_states = self._take_over()
         self._since_baseline = 0
@@ -89,7 +99,11 @@ class OutageHistory:
         at_ms = events[-1].at_ms
         retained = [event.record for event in events if event.record.name in _RETAINED]
         self._since_baseline += len(retained)
+        if not self._lacks_states:
+            targets = (config.group_named(group_joined(record)) for record in retained if record.name == MOVED)
+            self.add(recorded_states(config, filter(None, targets), cursor, at_ms, JOINED))
         if self._is_baseline_due(config, at_ms):
+            self._addresses.clear()
             self.add([_marker(BASELINE, cursor, at_ms)])
             self.add(recorded_states(config, config.groups.values(), cursor, at_ms, FIRST * self._lacks_states))
             self._read_baselines()
@@ -100,10 +114,22 @@ class OutageHistory:
         groups = (_group_of(config, record) for record in retained)
         counts = Counter(filter(None, groups))
         self._since_state.update(counts)
+        readdressed = self._track_addresses(config, retained)
         for group in counts:
-            if self._since_state[group] >= EVENTS_PER_STATE:
+            if group in readdressed or self._since_state[group] >= EVENTS_PER_STATE:
                 self.add(recorded_states(config, [config.groups[group]], cursor, at_ms))
                 del self._since_state[group]
+
+    def _track_addresses(self, config: Config, records: Iterable[Record]) -> set[GroupId]:
+        """Return the groups that have a new address. Only a state shows its network once it has been deleted."""
+        groups = set()
+        for name in {record.object for record in records if record.name in ("resource.online", "resource.renamed")}:
+            resource = config.resource_named(name)
+            network = network_name(config, resource) if resource else None
+            if resource and network and self._addresses.get(name) != (resource.group, network):
+                self._addresses[name] = resource.group, network
+                groups.add(resource.group)
+        return groups
 
     def add(self, entries: Iterable[HistoryEntry]) -> None:
         """Insert those of the entries that the table lacks."""
@@ -113,7 +139,9 @@ class OutageHistory:
         """Copy the events about outages up to a cursor, before they are deleted from the event history."""
         is_retained, names = one_of("name", RETAINED_EVENTS)
         # The values of a created or deleted object may be large or secret, and no replay reads them.
-        columns = COLUMNS.replace("changes", "CASE WHEN name LIKE '%.wanted_offline' THEN changes END")
+        columns = COLUMNS.replace(
+            "changes", f"CASE WHEN name LIKE '%.wanted_offline' OR name = '{MOVED}' THEN changes END"
+        )
         source = f"events LEFT JOIN event_details USING (cursor) WHERE cursor <= ? AND {is_retained}"
         statement = f"INSERT OR IGNORE INTO outage_events ({COLUMNS}) SELECT {columns} FROM {source}"
         self._since_trim += self._connection.exec_driver_sql(statement, (last_cursor, *names)).rowcount
@@ -140,33 +168,45 @@ class OutageHistory:
     def _trim_objects(self, config: Config, boundary: int) -> None:
         query = "SELECT kind, object, count(*) FROM outage_events WHERE cursor < ? AND object != '' GROUP BY 1, 2"
         counts = {(kind, name): count for kind, name, count in self._connection.exec_driver_sql(query, (boundary,))}
-        renames = Renames(self._read(*RENAMES))
-        for group in config.groups.values():
-            resources = renames.names("resource", (resource.name for resource in config.resources_of(group.id)))
-            keys = [("group", name) for name in renames.names("group", [group.name])]
-            keys += [("resource", name) for name in resources]
-            excess = -self._object_events_max
-            for key in keys:
-                excess += counts.pop(key, 0)
-            if excess > 0:
-                self._trim_group(group.name, keys, excess, boundary)
-        deleted = [key for key in counts if key[0] in ("group", "resource")]
-        if sum(counts[key] for key in deleted) > self._object_events_max:
-            self._delete_before(deleted, self._positions(deleted, boundary)[-self._object_events_max][0])
-        for key in counts.keys() - deleted:
+        of_groups = Counter({key: count for key, count in counts.items() if key[0] in KINDS})
+        if of_groups.total() > self._object_events_max:
+            self._trim_groups(config, of_groups, boundary)
+        for key in counts.keys() - of_groups.keys():
             if counts[key] > self._object_events_max:
                 self._trim_other(key, boundary)
 
-    def _trim_group(self, group: str, keys: Sequence[tuple[str, str]], excess: int, boundary: int) -> None:
-        for cursor, at_ms, name in self._positions(keys, boundary)[excess:]:
-            if name == STATE:
-                self._delete_before(keys, cursor)
-                self.add([_marker(TRIMMED, cursor, at_ms, ("group", group))])
-                return
+    def _trim_groups(self, config: Config, counts: Counter[Key], boundary: int) -> None:
+        """Trim each group, and the deleted ones together. The count of a name may include events of several groups."""
+        changes = self._read(*RENAMES, MOVED)
+        changes += read_events(self._connection, -1, READ_MAX, Retained(names=(DELETED,), needs_changes=False))
+        membership = Membership(sorted(changes, key=lambda entry: entry.cursor))
+        holders: defaultdict[Key, list[Members]] = defaultdict(list)
+        for group in config.groups.values():
+            members = membership.of(config, group)
+            keys = [(kind, name) for kind in KINDS for name in members.names(kind) if (kind, name) in counts]
+            for key in keys:
+                holders[key].append(members)
+            if sum(counts[key] for key in keys) > self._object_events_max:
+                own = [event for event in self._positions(keys, boundary) if members.has(event.key, event.cursor)]
+                self._trim_group(group.name, own)
+        shared = [key for key in counts if not any(members.always_had(key) for members in holders[key])]
+        if sum(counts[key] for key in shared) > self._object_events_max:
+            orphans = [
+                event
+                for event in self._positions(shared, boundary)
+                if not any(members.has(event.key, event.cursor) for members in holders[event.key])
+            ]
+            self._delete_events(orphans[: -self._object_events_max])
+
+    def _trim_group(self, group: str, events: Sequence[_Position]) -> None:
+        start = next((event for event in events[-self._object_events_max :] if event.name == STATE), None)
+        if start is not None and len(events) > self._object_events_max:
+            self._delete_events(event for event in events if event.cursor < start.cursor)
+            self.add([_marker(TRIMMED, start.cursor, start.at_ms, ("group", group))])
 
     def _trim_other(self, key: tuple[str, str], boundary: int) -> None:
         """Trim the events of a node, a network or the cluster. Losses of nodes that affected a group stay."""
-        cursor, at_ms, _ = self._positions([key], boundary)[-self._object_events_max]
+        cursor, at_ms, _, _ = self._positions([key], boundary)[-self._object_events_max]
         effects = (
             "SELECT 1 FROM outage_events AS effect WHERE effect.name IN ('group.moved', 'resource.online') "
             f"AND effect.cursor BETWEEN outage_events.cursor - {_NEAR} AND outage_events.cursor + {_NEAR}"
@@ -176,13 +216,20 @@ class OutageHistory:
         self._delete(f"{old} AND ({is_unneeded})", *key, cursor, GAP, TRIMMED)
         self.add([_marker(TRIMMED, cursor, at_ms, key)])
 
-    def _positions(self, keys: Iterable[tuple[str, str]], boundary: int) -> list[tuple[int, int, str]]:
+    def _positions(self, keys: Iterable[tuple[str, str]], boundary: int) -> list[_Position]:
         query = "SELECT cursor, at_ms, name FROM outage_events WHERE kind = ? AND object = ? AND cursor < ?"
-        return sorted(tuple(row) for key in keys for row in self._connection.exec_driver_sql(query, (*key, boundary)))
+        return sorted(
+            _Position(cursor, at_ms, name, key)
+            for key in keys
+            for cursor, at_ms, name in self._connection.exec_driver_sql(query, (*key, boundary))
+        )
 
-    def _delete_before(self, keys: Iterable[tuple[str, str]], cursor: int) -> None:
-        for key in keys:
-            self._delete("kind = ? AND object = ? AND cursor < ?", *key, cursor)
+    def _delete_events(self, events: Iterable[_Position]) -> None:
+        rows = [(event.cursor, event.name, event.key[1]) for event in events]
+        if rows:
+            self._connection.exec_driver_sql(
+                "DELETE FROM outage_events WHERE cursor = ? AND name = ? AND object = ?", rows
+            )
 
     def _delete(self, condition: str, *values: object) -> None:
         self._connection.exec_driver_sql(f"DELETE FROM outage_events WHERE {condition}", values)
@@ -223,6 +270,9 @@ def _marker(name: str, cursor: int, at_ms: int, key: tuple[str, str] = ("cluster
 
 
 def _group_of(config: Config, record: Record) -> GroupId | None:
+    if record.name == DELETED:
+        group = config.group_named(group_left(record))
+        return group.id if group else None
     if record.kind == "resource":
         resource = config.resource_named(record.object)
         return resource.group if resource else None

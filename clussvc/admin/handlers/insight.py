@@ -346,8 +346,14 @@ class InsightHandler(Handler):
         if group:
             groups = [found := self.group(group), *config.instances_of(found.id)]
         else:
-            groups = [e for e in config.groups.values() if e.instance_of is None and any(config.resources_of(e.id))]
-        return EvidenceCollector(self.access, now_ms).availability(groups, since_ms, until_ms)
+            groups = [known for known in config.groups.values() if known.instance_of is None]
+        result = EvidenceCollector(self.access, now_ms).availability(groups, since_ms, until_ms)
+        if not group:
+            empty = {known.name for known in groups if not any(config.resources_of(known.id))}
+            result["groups"] = [
+                row for row in result["groups"] if row["name"] not in empty or row["percent"] is not None
+            ]
+        return result
 
     @answers(api.insight.dependencies)
     def dependencies(self, group: str | None = None) -> list[ResourceNeeds]:

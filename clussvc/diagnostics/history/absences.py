@@ -14,7 +14,7 @@ from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.service_log.lines import format_duration, format_time
 
-EVENTS: Final = (*LOSSES, "node.stopping", NODE_OUTAGE, CLUSTER_OUTAGE)
+EVENTS: Final = (*LOSSES, "node.stopping", "node.evicted", NODE_OUTAGE, CLUSTER_OUTAGE)
 """The events that the explanation needs."""
 
 
@@ -57,7 +57,11 @@ def describe_missing_nodes(outage: Outage, entries: Sequence[HistoryEntry]) -> l
     lost_ms = began_ms if report is None else _quorum_lost_ms(report, entries)
     until_ms = whole.at_ms if whole is not None else began_ms + SLACK_MS
     absences: dict[str, _Absence] = {}
+    evictions = (entry for entry in entries if entry.record.name == "node.evicted" and entry.at_ms <= lost_ms)
+    evicted = {entry.record.object: entry.cursor for entry in evictions}
     for each in _absences(entries):
+        if each.loss.steps[0].cursor < evicted.get(each.loss.cause.object, 0):
+            continue
         if each.loss.began_ms < until_ms and (each.back_ms is None or each.back_ms > began_ms):
             absences.setdefault(each.loss.cause.object, each)
     silences = silences_in(witness.because) if witness is not None else {}

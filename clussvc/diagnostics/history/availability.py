@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from clussvc.diagnostics.history.names import Renames
+from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks
 from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Config, Group
@@ -82,6 +82,7 @@ def availability(
     *,
     isolated_ms: int | None = None,
     serving_since: Mapping[GroupId, int] | None = None,
+    membership: Membership | None = None,
 ) -> list[GroupAvailability]:
     """Return the figures of these groups. ``entries`` are all events named in EVENTS during the time ``known``.
 
@@ -89,7 +90,7 @@ def availability(
     clients. From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down,
     except for the instances that it runs without quorum, from their time in ``serving_since``.
     """
-    segments, found = list(_segments(entries, known)), []
+    segments, found = list(_segments(entries, known, membership or Membership(entries))), []
     assumed = [] if isolated_ms is None else _merged([(isolated_ms, known[1])])
     for group in groups:
         instances = config.instances_of(group.id) or [group]
@@ -107,22 +108,22 @@ def availability(
     return found
 
 
-def _segments(entries: Sequence[HistoryEntry], known: Span) -> Iterator[_Segment]:
-    renames = Renames(entries)
+def _segments(entries: Sequence[HistoryEntry], known: Span, membership: Membership) -> Iterator[_Segment]:
     gaps = [at for at, entry in enumerate(entries) if entry.record.name == GAP]
     for start, end in pairwise([-1, *gaps, len(entries)]):
         part, is_last = entries[start + 1 : end], end == len(entries)
         began_ms = known[0] if start < 0 else entries[start].at_ms
         ended_ms = known[1] if is_last else part[-1].at_ms if part else began_ms
-        yield _Segment(EventIndex(part, began_ms, renames), began_ms, ended_ms, is_last)
+        yield _Segment(EventIndex(part, began_ms, membership), began_ms, ended_ms, is_last)
 
 
 def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times:
     times, resources = _Times(), list(config.resources_of(group.id))
     for segment in segments:
         index, end_ms = segment.index, segment.ended_ms
-        history = index.history(group.name, [each.name for each in resources], client_networks(config, resources))
-        own = index.events_of("group", index.names("group", [group.name]))
+        names = [resource.name for resource in resources]
+        history = index.history(group.name, names, client_networks(config, resources), group.instance)
+        own = index.own_events(config, group, "group")
         created = [each.at_ms for each in own if each.record.name in ("group.created", "group.instance_added")]
         created += [history.initial.at_ms] if history.initial and is_settled(history.initial.record) else []
         if first := [*created, *history.switched_ms[:1]]:

@@ -23,7 +23,14 @@ from clussvc.model.records import HistoryEntry
 _STALL: Final = "node.stalled"
 _SUSPENSIONS: Final = ("group.resumed", "group.terminated")
 EVENTS: Final = (*availability.EVENTS, _STALL, *_SUSPENSIONS)
-RETAINED_EVENTS: Final = (*EVENTS, *MAINTENANCE_EVENTS, "node.evicted", "node.fenced", "group.failed")
+RETAINED_EVENTS: Final = (
+    *EVENTS,
+    *MAINTENANCE_EVENTS,
+    "node.evicted",
+    "node.fenced",
+    "group.failed",
+    "resource.created",
+)
 """The events that the outage history keeps."""
 
 INCIDENTS_MAX: Final = 1_000

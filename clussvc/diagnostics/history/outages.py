@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice, takewhile
 from typing import Final
@@ -28,8 +28,11 @@ from clussvc.compat.events import (
     silences_in,
     undone_change,
 )
+from clussvc.compat.resource_events import DELETED, MOVED, affected_resources
 from clussvc.diagnostics.history import states
+from clussvc.diagnostics.history.causes import configured_name
 from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
+from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.names import Renames
 from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
@@ -40,7 +43,7 @@ from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.reports import Severity
 
 _PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
-_REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted_offline", "group.instance_removed")
+_REMOVALS: Final = ("resource.wanted_offline", DELETED, MOVED, "group.wanted_offline", "group.instance_removed")
 _START_REQUESTS: Final = ("group.wanted_online", "resource.wanted_online")
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
 _STARTING: Final = ("group.moved", "group.placed", "resource.online")
@@ -172,6 +175,8 @@ class GroupHistory:
         """The resources that were online at such a request, and of which the owner has reported nothing since."""
         self._entries = entries
         self._networks = networks or {}
+        self._network_of: dict[str, str] = {}
+        """The network of each address, according to the latest state."""
         self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
         """The events of the nodes that are cut off now, by node and network."""
         self._deleted: list[HistoryEntry] = []
@@ -198,12 +203,8 @@ class GroupHistory:
                 self._resume(position + 1, entry.at_ms)
                 continue
             if record.name in (STATE, TRIMMED):
-                if record.name == STATE and self._lacks_state and record.object in ours["group"]:
-                    # A snapshot is dated by its installation, and older events may follow it.
-                    following = (
-                        later for later in islice(self._entries, position, None) if later.cursor > entry.cursor
-                    )
-                    self._restore(replace(entry, at_ms=min(entry.at_ms, next(following, entry).at_ms)))
+                if record.name == STATE and record.object in ours["group"]:
+                    self._read_state(position, entry)
                 continue
             if record.kind != "resource":
                 self._track_networks(entry)
@@ -215,6 +216,17 @@ class GroupHistory:
             ):
                 self._apply(entry, record)
                 self._track_service(entry)
+
+    def _read_state(self, position: int, state: HistoryEntry) -> None:
+        self._network_of = states.networks_in(state.record)
+        if state.record.because == states.JOINED:
+            for change in state.record.changes:
+                self._stopped.pop(change.object, None)
+            self._restore(state)
+        elif self._lacks_state:
+            # A snapshot is dated by its installation, and older events may follow it.
+            following = (later for later in islice(self._entries, position, None) if later.cursor > state.cursor)
+            self._restore(replace(state, at_ms=min(state.at_ms, next(following, state).at_ms)))
 
     def _resume(self, position: int, at_ms: int) -> None:
         """Assume the state that the events from this position on imply, if none was recorded there."""
@@ -290,7 +302,7 @@ class GroupHistory:
             case "resource.offline":
                 self._mark_down(entry, {record.object} & self.online, None)
             case name if name in _REMOVALS:
-                unwanted = {record.object, *(each.object for each in record.changes)}
+                unwanted = affected_resources(record) | {change.object for change in record.changes}
                 self.online -= unwanted if record.kind == "resource" else set(self.online)
                 missing -= unwanted if record.kind == "resource" else set(missing)
             case "resource.renamed":
@@ -326,6 +338,8 @@ class GroupHistory:
         """Count a resource as lost with its owner if its stop was withdrawn before the owner had acted on it."""
         if record.name in _STATES or record.name == "resource.deleted":
             self._unconfirmed.discard(record.object)
+        elif record.name == MOVED:
+            self._unconfirmed -= affected_resources(record)
         elif record.name == "group.wanted_offline":
             self._unconfirmed |= self.online
         elif record.name == "resource.wanted_offline":
@@ -368,7 +382,7 @@ class GroupHistory:
         record = entry.record
         if self._is_of_network(record):
             # The network may have been renamed since the node was cut off.
-            same = [name for name, each in self._networks.items() if each == self._networks[record.object]]
+            same = [name for name, each in self._networks.items() if each is self._networks[record.object]]
             for name in same:
                 self._cut_off.pop((record.node, name), None)
             if record.name == CUT_OFF:
@@ -376,10 +390,15 @@ class GroupHistory:
         elif record.name in LOSSES and self._cut_off:
             self._cut_off = {key: each for key, each in self._cut_off.items() if key[0] != record.object}
 
+    def _has_address_on(self, network: str) -> bool:
+        addresses = self._networks[network]
+        recorded = (self._network_of.get(name, network) for name in self.online.intersection(addresses))
+        return any(self._networks.get(name) is addresses for name in recorded)
+
     def _apply_network(self, entry: HistoryEntry, outage: Outage | None) -> None:
         """Begin, extend or end the outage according to the owner's networks. ``outage`` was open before this event."""
         own = (each for (node, _), each in self._cut_off.items() if node == self.owner)
-        cut = next((each for each in own if not self.online.isdisjoint(self._networks[each.record.object])), None)
+        cut = next((each for each in own if self._has_address_on(each.record.object)), None)
         outage = outage or self.open
         is_certain = cut is not None and not is_unlocated(cut.record)
         if outage is not None and outage.doubtful_ms == 0 and (is_certain or outage.missing - {_NETWORK}):
@@ -506,13 +525,13 @@ class EventIndex:
     """The events of many objects, indexed so that each group replays only its own."""
 
     def __init__(
-        self, entries: Sequence[HistoryEntry], began_ms: int | None = None, renames: Renames | None = None
+        self, entries: Sequence[HistoryEntry], began_ms: int | None = None, membership: Membership | None = None
     ) -> None:
-        """``began_ms`` is when the history begins, if groups may be older. ``renames`` may include later ones."""
+        """``began_ms`` is when the history begins, if groups may be older. ``membership`` may know later events."""
         self._began_ms = began_ms
         self.onsets = find_onsets(entries)
         self._of: defaultdict[tuple[str, str], list[HistoryEntry]] = defaultdict(list)
-        self._renames = renames or Renames(entries)
+        self._membership = membership or Membership(entries)
         for entry in entries:
             kind, name = entry.record.kind, entry.record.object
             self._of[kind, "" if kind == "cluster" else name].append(entry)
@@ -523,16 +542,22 @@ class EventIndex:
 
     def names(self, kind: str, present: Iterable[str]) -> set[str]:
         """Return the given names together with the objects' former names."""
-        return self._renames.names(kind, present)
+        return self._membership.renames.names(kind, present)
 
     def history(
-        self, group: str, resources: Iterable[str], networks: Mapping[str, Collection[str]] | None = None
+        self,
+        group: str,
+        resources: Iterable[str],
+        networks: Mapping[str, Collection[str]] | None = None,
+        instance: int = 0,
     ) -> GroupHistory:
         """Replay the events of the group that now has this name, these resources and these addresses by network."""
-        names, members = self.names("group", [group]), self.names("resource", resources)
-        own = [*self.events_of("group", names), *self.events_of("resource", members)]
-        own = self._renames.without_namesakes(group, own)
-        addresses = with_former_names(networks or {}, self.names)
+        members = self._membership.members(group, resources, instance)
+        names = members.names("group")
+        resources = members.names("resource")
+        own = members.select(self.events_of("group", names))
+        addresses = addresses_by_network(networks or {}, own, self._membership.renames)
+        own += members.select(self.events_of("resource", [*resources, *members.inherited_names()]))
         own += self.events_of("network", addresses)
         nodes = {entry.record.node for entry in own}
         first_move = next((entry.record for entry in own if entry.record.name == "group.moved"), None)
@@ -540,13 +565,18 @@ class EventIndex:
         # The cluster's events come first, so that a gap precedes the state at the same cursor.
         entries = [*self.events_of("cluster", [""]), *own, *self.events_of("node", nodes)]
         entries.sort(key=lambda entry: entry.cursor)
-        return GroupHistory(names, members, entries, self.onsets, addresses, period=(self._began_ms, 0))
+        return GroupHistory(names, resources, entries, self.onsets, addresses, period=(self._began_ms, 0))
+
+    def own_events(self, config: Config, group: Group, kind: str) -> list[HistoryEntry]:
+        """Return the events of the group itself, or those of its resources while they were in it."""
+        members = self._membership.of(config, group)
+        return members.select(self.events_of(kind, members.names(kind)))
 
     def farm_outages(self, config: Config, group: Group) -> list[Outage]:
         """Return the periods in which no instance of a parallel group accepted clients, if it is a farm."""
         instances = config.instances_of(group.id)
-        names = [resource.name for part in (group, *instances) for resource in config.resources_of(part.id)]
-        return farm_outages(self.events_of("resource", self.names("resource", names))) if instances else []
+        parts = (group, *instances) if instances else ()
+        return farm_outages(entry for part in parts for entry in self.own_events(config, part, "resource"))
 
 
 def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
@@ -560,10 +590,16 @@ def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
         if (record.name, record.because) == (FARM_HEALTH, FARM_FAILED):
             if not is_open:
                 outages.append(Outage([entry], {_NETWORK}, Onset(planned=bool(record.author.who))))
-        elif is_open and record.name in (FARM_HEALTH, "resource.online"):
+        elif is_open and _ends_farm_outage(record, outages[-1]):
             outages[-1].steps.append(entry)
             outages[-1].missing.clear()
     return outages
+
+
+def _ends_farm_outage(record: Record, outage: Outage) -> bool:
+    if record.name == DELETED:
+        return record.object in (outage.cause.object, configured_name(outage.cause.object))
+    return record.name in (FARM_HEALTH, "resource.online")
 
 
 def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, list[str]]:
@@ -575,9 +611,15 @@ def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, 
     return found
 
 
-def with_former_names(
-    networks: Mapping[str, Collection[str]], names: Callable[[str, Iterable[str]], Collection[str]]
+def addresses_by_network(
+    present: Mapping[str, Collection[str]], own: Iterable[HistoryEntry], renames: Renames
 ) -> dict[str, Collection[str]]:
-    """Extend the result of :func:`client_networks`. ``names`` adds the former names of objects of one kind."""
-    addresses = {network: names("resource", each) for network, each in networks.items()}
-    return {name: each for network, each in addresses.items() for name in names("network", [network])}
+    """Extend the result of :func:`client_networks` by former names, and by the addresses in the group's states.
+
+    All names of one network share one collection.
+    """
+    addresses = {network: renames.names("resource", names) for network, names in present.items()}
+    for state in (entry.record for entry in own if entry.record.name == STATE):
+        for address, network in states.networks_in(state).items():
+            addresses.setdefault(renames.latest("network", network), set()).add(address)
+    return {name: names for network, names in addresses.items() for name in renames.names("network", [network])}

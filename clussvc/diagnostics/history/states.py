@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.compat.events import former_owner
+from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import HistoryEntry, Record, ValueChange
@@ -19,6 +20,8 @@ _PENDING: Final = "pending"
 
 FIRST: Final = "no earlier state was recorded"
 """The ``because`` of a state that also holds for the time before it, as far back as the group has no events."""
+JOINED: Final = "resources were moved into the group"
+"""The ``because`` of a state that has resources whose earlier events belong to another group."""
 INFERRED: Final = "inferred from later events"
 
 _INTERRUPTIONS: Final = (
@@ -30,13 +33,18 @@ _INTERRUPTIONS: Final = (
 def recorded_states(
     config: Config, groups: Iterable[Group], cursor: int, at_ms: int, because: str = ""
 ) -> list[HistoryEntry]:
-    """Return the states of these groups. Each lists the resources that are meant to be online."""
+    """Return the states of these groups. Each lists the resources that are meant to be online.
+
+    The value ``new`` of a resource is its state, and ``old`` is its client network if it is an address.
+    """
     entries = []
     for group in groups:
         owner = "" if group.owned is None else config.node_name(group.owned)
         resources = () if group.parallel else config.resources_of(group.id)
         wanted = (resource for resource in resources if resource.persistent_state and not is_idle(resource))
-        states = {resource.name: _state_of(resource, owner) for resource in wanted}
+        states = [
+            _value(resource.name, _state_of(resource, owner), network_name(config, resource)) for resource in wanted
+        ]
         entries.append(HistoryEntry(cursor=cursor, at_ms=at_ms, record=_record(group.name, owner, states, because)))
     return entries
 
@@ -49,9 +57,29 @@ def _state_of(resource: Resource, owner: str) -> str:
     return _PENDING if all(failure.recovered for failure in resource.failures) else DOWN
 
 
-def _record(group: str, owner: str, states: dict[str, str], because: str) -> Record:
-    changes = tuple(ValueChange(kind="resource", object=name, name="", new=state) for name, state in states.items())
-    message = f"Group {group} was already down; the events that led to it are missing." * (DOWN in states.values())
+def network_name(config: Config, resource: Resource) -> str | None:
+    """Return the client network of an address, or None for another resource."""
+    network = client_network_of(config, resource)
+    return None if network is None else network.name
+
+
+def networks_in(state: Record) -> dict[str, str]:
+    """Return the client network of each address."""
+    return {change.object: str(change.old) for change in state.changes if change.old}
+
+
+def _value(resource: str, state: str, network: str | None = None) -> ValueChange:
+    return ValueChange(kind="resource", object=resource, name="", old=network, new=state)
+
+
+def _record(group: str, owner: str, states: Iterable[ValueChange], because: str) -> Record:
+    changes = tuple(states)
+    if all(change.new != DOWN for change in changes):
+        message = ""
+    elif because == JOINED:
+        message = f"A resource that was down was moved into group {group}."
+    else:
+        message = f"Group {group} was already down; the events that led to it are missing."
     return Record(name=STATE, message=message, kind="group", object=group, node=owner, because=because, changes=changes)
 
 
@@ -79,7 +107,7 @@ def initial_state(own: Sequence[HistoryEntry], began_ms: int) -> HistoryEntry | 
     if first.record.name not in _INTERRUPTIONS:
         return None
     owner = ""
-    online: dict[str, str] = {}
+    online: dict[str, ValueChange] = {}
     for entry in own:
         record = entry.record
         if record.name.endswith(".wanted_online") or record.name in ("group.online", STATE):
@@ -89,5 +117,5 @@ def initial_state(own: Sequence[HistoryEntry], began_ms: int) -> HistoryEntry | 
         elif record.name in ("resource.online", "resource.offline", "resource.failed"):
             owner = owner or record.node
             if record.name != "resource.failed":  # One that only fails may never have been online.
-                online[record.object] = ONLINE
-    return replace(first, at_ms=at_ms, record=_record("", owner, online, INFERRED)) if online else None
+                online[record.object] = _value(record.object, ONLINE)
+    return replace(first, at_ms=at_ms, record=_record("", owner, online.values(), INFERRED)) if online else None

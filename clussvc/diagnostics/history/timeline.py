@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.diagnostics.history.losses import LOSSES
+from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.outages import EventIndex, Outage, client_networks
 from clussvc.diagnostics.history.patterns import PROBLEM_CODES
 from clussvc.model.config import Config, Group
@@ -44,12 +45,16 @@ class TimelineRow:
 
 
 def timeline_rows(
-    config: Config, entries: Sequence[HistoryEntry], since_ms: int, began_ms: int | None = None
+    config: Config,
+    entries: Sequence[HistoryEntry],
+    since_ms: int,
+    began_ms: int | None = None,
+    membership: Membership | None = None,
 ) -> list[TimelineRow]:
     """Return the cluster, the nodes and the groups, as far as they have had downtime since then."""
     found = [
         TimelineRow(kind, name, [each for each in gaps if (each.ended_ms or since_ms) >= since_ms])
-        for kind, name, gaps in _all(config, EventIndex(entries, began_ms))
+        for kind, name, gaps in _all(config, EventIndex(entries, began_ms, membership))
     ]
     return [each for each in found if each.gaps][:ROWS_MAX]
 
@@ -73,7 +78,7 @@ def group_outages(config: Config, index: EventIndex, group: Group) -> list[Outag
     """Return the outages of a group or an instance."""
     resources = list(config.resources_of(group.id))
     names = [resource.name for resource in resources]
-    return index.history(group.name, names, client_networks(config, resources)).outages
+    return index.history(group.name, names, client_networks(config, resources), group.instance).outages
 
 
 def node_outages(index: EventIndex, name: str) -> Iterator[tuple[Outage, Downtime]]:

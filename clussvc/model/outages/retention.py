@@ -28,3 +28,7 @@ class Retained(Selection):
 
     is_quoted: bool = True
     """Whether the reader may show the text of the events. Otherwise it is not redacted again."""
+    needs_changes: bool = True
+    """Whether the reader uses the changed values. Otherwise the store may omit them."""
+    phrases: tuple[str, ...] = ()
+    """The store may skip the events whose message contains none of these."""

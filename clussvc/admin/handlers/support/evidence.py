@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from clussvc.admin.handlers.support.excerpts import PAGE, Excerpt, ExcerptReader, Scope, merged
+from clussvc.admin.handlers.support.excerpts import PAGE, Excerpt, ExcerptReader, Scope, merged, object_filter
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
 from clussvc.autonomy.observation import describe_running, online_instances, serving_since
@@ -146,8 +146,16 @@ class EvidenceCollector:
         """Explain the last time that no host of a farm accepted clients, or such a period around that time."""
         config = self._access.config()
         parts = (group, *config.instances_of(group.id))
-        names = self.names("resource", (one.name for each in parts for one in config.resources_of(each.id)))
-        health = self._reader.newest(Retained(objects=names, names=(FARM_HEALTH,)))
+        membership = self._reader.membership([group])
+        health: list[HistoryEntry] = []
+        names: tuple[str, ...] = ()
+        for part in parts:
+            members = membership.of(config, part)
+            own = members.names("resource")
+            names += own
+            only = Retained(objects=own, names=(FARM_HEALTH, "resource.deleted"))
+            health += members.select(self._reader.newest(only)) if own else []
+        health.sort(key=lambda entry: entry.cursor)
         failures = [entry for entry in health if entry.record.because == FARM_FAILED]
         failures = [entry for entry in failures if not at_ms or entry.at_ms < at_ms + NEAR_MS]
         starts = Retained(objects=names, names=("resource.online",))
@@ -187,7 +195,7 @@ class EvidenceCollector:
         later = scope.replay(excerpt)
         recorded = [entry for entry in excerpt.entries if entry.cursor < OWN_CURSOR]
         then = scope.replay(replace(excerpt, entries=recorded), at_ms) if at_ms else later
-        own = [entry for entry in recorded if entry.record.kind in ("group", "resource")]
+        own = [entry for entry in scope.members.select(recorded) if entry.record.kind in ("group", "resource")]
         if isolation := self._explain_isolation(group, later, at_ms):
             return [("", isolation)]
         result, outages = [], later.outages[::-1]
@@ -332,7 +340,9 @@ class EvidenceCollector:
     def timeline(self, since_ms: int) -> list[TimelineRow]:
         """Return the downtimes since then."""
         excerpt = self._reader.since(since_ms, Retained(names=availability.EVENTS))
-        return timeline_rows(self._access.config(), excerpt.entries + self._own_outage(), since_ms, excerpt.began_ms)
+        config = self._access.config()
+        membership = self._reader.membership(config.groups.values())
+        return timeline_rows(config, excerpt.entries + self._own_outage(), since_ms, excerpt.began_ms, membership)
 
     def incidents(self, since_ms: int, until_ms: int) -> IncidentReport:
         """Return the incidents of all nodes in the part of the period that the history covers."""
@@ -353,8 +363,10 @@ class EvidenceCollector:
         """Return the availability of these groups in the part of the period that the history covers."""
         config = self._access.config()
         parts = {part.id: part for group in groups for part in (group, *config.instances_of(group.id))}
-        scopes = map(self._reader.scope, parts.values()) if len(parts) <= SCOPES_MAX else ()
-        objects = tuple({name for scope in scopes for name in scope.objects})
+        membership = self._reader.membership(groups)
+        scopes = [self._reader.scope(part, membership) for part in parts.values() if len(parts) <= SCOPES_MAX]
+        names = {name for scope in scopes for name in scope.objects}
+        objects = object_filter(names) if all(scope.objects for scope in scopes) else ()
         excerpt = self._reader.since(since_ms, Retained(objects=objects, names=availability.EVENTS, is_quoted=False))
         entries = dates.without_future_dates(excerpt.entries, self._now_ms)
         first_ms = entries[0].at_ms if entries and excerpt.began_ms > self._now_ms else excerpt.began_ms
@@ -382,7 +394,14 @@ class EvidenceCollector:
         ]
         known, period = (first_ms, self._now_ms), (since_ms, until_ms)
         rows = availability.availability(
-            config, groups, entries, known, period, isolated_ms=isolated_ms, serving_since=serving
+            config,
+            groups,
+            entries,
+            known,
+            period,
+            isolated_ms=isolated_ms,
+            serving_since=serving,
+            membership=membership,
         )
         if any(each.at_least for each in rows):
             notes.append("Some outages may have begun before they were noticed, so their downtime is a lower bound.")

@@ -8,15 +8,17 @@ from functools import cached_property
 from itertools import takewhile
 from typing import Final
 
+from clussvc.compat.resource_events import CREATED, DELETED, DELETED_FROM, MOVED
 from clussvc.diagnostics.history import absences, availability, incidents
 from clussvc.diagnostics.history.losses import find_onsets
+from clussvc.diagnostics.history.membership import Members, Membership
 from clussvc.diagnostics.history.names import Renames
 from clussvc.diagnostics.history.outages import (
     FARM_FAILED,
     FARM_HEALTH,
     GroupHistory,
+    addresses_by_network,
     client_networks,
-    with_former_names,
 )
 from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Group
@@ -27,6 +29,7 @@ from clussvc.model.service_log.lines import format_time
 from clussvc.ports import ClusterAccess
 
 PAGE: Final = 500
+OBJECTS_MAX: Final = 20_000
 NOTES_MAX: Final = 3
 _CONTEXT: Final = (*absences.EVENTS, CUT_OFF, RECONNECTED)
 """The events that show which nodes were down or cut off when a state was recorded."""
@@ -55,18 +58,17 @@ class Scope:
 
     names: tuple[str, ...]
     resources: tuple[str, ...]
-    networks: dict[str, Collection[str]]
+    networks: dict[str, list[str]]
     objects: tuple[str, ...]
-    group: str
+    members: Members
     renames: Renames
 
     def replay(self, excerpt: Excerpt, until_ms: int = 0) -> GroupHistory:
         """Replay the group's events, all of them or up to that time."""
         onsets = find_onsets(excerpt.entries)
-        entries = self.renames.without_namesakes(self.group, excerpt.entries)
-        return GroupHistory(
-            self.names, self.resources, entries, onsets, self.networks, period=(excerpt.began_ms, until_ms)
-        )
+        entries = self.members.select(excerpt.entries)
+        networks = addresses_by_network(self.networks, entries, self.renames)
+        return GroupHistory(self.names, self.resources, entries, onsets, networks, period=(excerpt.began_ms, until_ms))
 
 
 class ExcerptReader:
@@ -89,21 +91,61 @@ class ExcerptReader:
 
     @cached_property
     def _renames(self) -> Renames:
-        return Renames(self.newest(Retained(names=availability.RENAMES)))
+        return Renames(self._renames_and_moves)
+
+    @cached_property
+    def _renames_and_moves(self) -> list[HistoryEntry]:
+        return self.newest(Retained(names=(*availability.RENAMES, MOVED), is_quoted=False))
+
+    @cached_property
+    def _before_gaps(self) -> list[HistoryEntry]:
+        """The gaps, and the records that show the group of each resource before them."""
+        entries = []
+        after = 0
+        for gap in self.newest(Retained(names=(GAP,)), PAGE):
+            only = Retained(before=gap.cursor, is_quoted=False)
+            for baseline in self.newest(replace(only, names=(BASELINE,)), 1, after):
+                after = baseline.cursor - 1
+            entries += self.newest(replace(only, names=(STATE,)), after=after)
+            entries += self.newest(replace(only, names=(CREATED,), needs_changes=False), after=after)
+            entries.append(gap)
+            after = gap.cursor - 1
+        return entries
+
+    def membership(self, groups: Collection[Group]) -> Membership:
+        """Return a membership that is complete for these groups. Deletions that cannot concern them are not read."""
+        config = self._access.config()
+        parents = [config.groups[key] for key in {group.instance_of or group.id for group in groups}]
+        deletions = Retained(names=(DELETED,), is_quoted=False, needs_changes=False)
+        phrases = tuple(DELETED_FROM + name for name in self.names("group", (group.name for group in parents)))
+        own = self._membership_with(self.newest(replace(deletions, phrases=phrases)))
+        # Other groups may have had resources of the same names.
+        names = {name for group in parents for name in own.of(config, group).names("resource")}
+        if not names:
+            return own
+        return self._membership_with(self.newest(replace(deletions, objects=object_filter(names))))
+
+    def _membership_with(self, deletions: Iterable[HistoryEntry]) -> Membership:
+        entries = [*self._before_gaps, *self._renames_and_moves, *deletions]
+        return Membership(sorted(entries, key=lambda entry: entry.cursor))
 
     def names(self, kind: str, present: Iterable[str]) -> tuple[str, ...]:
         """Return the given names together with the objects' former names."""
         return tuple(self._renames.names(kind, present))
 
-    def scope(self, group: Group) -> Scope:
+    def scope(self, group: Group, membership: Membership | None = None) -> Scope:
         """Return the names under which the group's outages are recorded."""
         config = self._access.config()
-        names = self.names("group", [group.name])
-        resources = self.names("resource", (resource.name for resource in config.resources_of(group.id)))
-        networks = with_former_names(client_networks(config, config.resources_of(group.id)), self.names)
+        members = (membership or self.membership([group])).of(config, group)
+        names = members.names("group")
+        resources = members.names("resource")
+        networks = self.names("network", (network.name for network in config.all_networks if network.client))
         nodes = self.names("node", [*(node.name for node in config.nodes.values()), *self._evicted_nodes])
         objects = (*names, *resources, *nodes, *networks, *self.names("cluster", [config.name]), "")
-        return Scope(names, resources, networks, objects, group.name, self._renames)
+        addresses = client_networks(config, config.resources_of(group.id))
+        return Scope(
+            names, resources, addresses, object_filter([*objects, *members.inherited_names()]), members, self._renames
+        )
 
     @cached_property
     def _evicted_nodes(self) -> set[str]:
@@ -141,7 +183,7 @@ class ExcerptReader:
                 return Excerpt(entries + later, self.began_ms())
             if limit == READ_MAX:
                 return Excerpt(entries + later, entries[0].at_ms)
-            own = scope.renames.without_namesakes(scope.group, entries)
+            own = scope.members.select(entries)
             states = (entry for entry in own if entry.record.name == STATE and entry.record.object in scope.names)
             start = next((state for state in states if is_settled(state.record)), None)
             if start is not None:
@@ -158,6 +200,11 @@ class ExcerptReader:
             return later
         ends = self._access.history(after=after, limit=1, only=replace(only, names=("group.online",)))
         return self.newest(replace(only, before=ends[0].cursor + 1 if ends else 0), after=after)
+
+
+def object_filter(names: Collection[str]) -> tuple[str, ...]:
+    """Return the filter for these objects, or that for all objects if they are too many for one query."""
+    return tuple(names) if len(names) <= OBJECTS_MAX else ()
 
 
 def merged(entries: Sequence[HistoryEntry], more: Iterable[HistoryEntry]) -> list[HistoryEntry]:

@@ -76,3 +76,9 @@ def test_the_timeline_has_only_the_problem_of_a_refusal():
     rest = f"message=\"bob requested Group.online 'a: b': {no_quorum('A', LOST).message}\""
     line = LogLine(at_ms=110_000, node="A", level="info", event="admin.refused", rest=rest)
     assert outage_steps(outage, [], [line])[0].endswith("'a: b', which was refused: Node A has no quorum.")
+
+
+@pytest.mark.parametrize(("evicted_s", "is_named"), [(40, False), (600, True)])
+def test_a_node_that_had_been_evicted_is_no_cause(evicted_s, is_named):
+    entries = history(*INCIDENT, (30, "node.down", "D", "D went down."), (evicted_s, "node.evicted", "D"))
+    assert is_named == ("D went down" in " ".join(root_cause(entries)))

@@ -115,7 +115,12 @@ def test_a_farm_is_down_while_no_host_accepts_clients(end):
         for key, name in (("farm", "Farm"), ("host", "App"))
     }
     config = SimpleNamespace(
-        types={}, level=3, instances_of=lambda _: [SimpleNamespace(id="host", name="WEB")], resources_of=resources.get
+        types={},
+        level=3,
+        instances_of=lambda _: [SimpleNamespace(id="host", name="WEB", instance=0)],
+        resources_of=resources.get,
     )
-    (found,) = availability(config, [SimpleNamespace(id="farm", name="Farm")], entries, (0, 200_000), (0, 200_000))
+    (found,) = availability(
+        config, [SimpleNamespace(id="farm", name="Farm", instance=0)], entries, (0, 200_000), (0, 200_000)
+    )
     assert (found.outages, found.unplanned_ms) == (1, 20_000)

@@ -34,7 +34,9 @@ def history(*events):
 def figures(entries, period=(0, 1_010_000), **options):
     app = SimpleNamespace(name="App", type="Generic Script", state=ResourceState.ONLINE, persistent_state=True)
     config = SimpleNamespace(types={}, level=3, instances_of=lambda _: (), resources_of=lambda _: [app])
-    return availability(config, [SimpleNamespace(id="g", name="WEB")], entries, (0, 1_010_000), period, **options)[0]
+    return availability(
+        config, [SimpleNamespace(id="g", name="WEB", instance=0)], entries, (0, 1_010_000), period, **options
+    )[0]
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,50 @@
+"""Reads the groups of resources out of the events about their creation, move and deletion.
+
+As in :mod:`clussvc.compat.events`, a writer must keep the words that are matched here.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from clussvc.model.records import Record
+
+CREATED: Final = "resource.created"
+MOVED: Final = "resource.moved"
+DELETED: Final = "resource.deleted"
+DELETED_FROM: Final = " was deleted from group "
+
+
+def group_left(record: Record) -> str:
+    """Return the group from which a resource was deleted or moved."""
+    if record.name == MOVED:
+        return _move(record)[0]
+    return _unsigned(record).partition(DELETED_FROM)[2]
+
+
+def group_joined(record: Record) -> str:
+    """Return the group in which a resource was created, or to which it was moved."""
+    if record.name == MOVED:
+        return _move(record)[1]
+    return _unsigned(record).partition(" was created in group ")[2]
+
+
+def affected_resources(record: Record) -> set[str]:
+    """Return the event's resource, and those that moved with it."""
+    return {record.object, *(_move(record)[2] if record.name == MOVED else ())}
+
+
+def _move(record: Record) -> tuple[str, str, list[str]]:
+    changes = [change for change in record.changes if change.name == "Group"]
+    if changes:
+        return str(changes[0].old), str(changes[0].new), [change.object for change in changes]
+    match = re.fullmatch("Moved from group (.*?) to group (.*?): (.*)", _unsigned(record))
+    return (match[1], match[2], match[3].split(", ")) if match else ("", "", [])
+
+
+def _unsigned(record: Record) -> str:
+    """Return the message without its author, their reason and the full stop."""
+    author = record.author.who or record.author.why
+    text = record.message.removesuffix(".")
+    return re.split(rf" \({re.escape(author)}(?:\)$|: | undid change )", text)[0] if author else text
