@@ -93,7 +93,8 @@ class InsightHandler(Handler):
             raise BadArgument(
                 "'about' must be one of {about} or empty, and the time must be after 1970.", about=Listed(ABOUT[1:])
             )
-        target = self._find_object(name, kind) if name else None
+        with self._explaining_deletion(name):
+            target = self._find_object(name, kind) if name else None
         problems: list[Problem] = []
         if at_ms or (about and (target or about != "outage")):
             parts = self._explain_past(target, about, at_ms)
@@ -344,7 +345,9 @@ class InsightHandler(Handler):
         if not 0 <= since_ms < until_ms:
             raise BadArgument(_period_problem(since_ms, until_ms, now_ms))
         if group:
-            groups = [found := self.group(group), *config.instances_of(found.id)]
+            with self._explaining_deletion(group):
+                chosen = self.group(group)
+            groups = [chosen, *config.instances_of(chosen.id)]
         else:
             groups = [known for known in config.groups.values() if known.instance_of is None]
         result = EvidenceCollector(self.access, now_ms).availability(groups, since_ms, until_ms)
@@ -353,7 +356,34 @@ class InsightHandler(Handler):
             result["groups"] = [
                 row for row in result["groups"] if row["name"] not in empty or row["percent"] is not None
             ]
+            deleted = [entry.record.object for entry in self._deleted_groups(since_ms)]
+            if deleted:
+                more = " and others" if deleted[SHOWN_MAX:] else ""
+                result["notes"].append(f"Deleted groups are not reported: {', '.join(deleted[:SHOWN_MAX])}{more}.")
         return result
+
+    def _deleted_groups(self, since_ms: int = 0, name: str = "") -> list[HistoryEntry]:
+        """Return the last deletion of each group that no longer exists, among the newest deletions."""
+        only = Retained(names=("group.deleted",), since_ms=since_ms, object=name, needs_changes=False)
+        latest = {entry.record.object: entry for entry in self._evidence.newest(only, 1)}
+        return [entry for group, entry in latest.items() if self.config.group_named(group) is None]
+
+    @contextlib.contextmanager
+    def _explaining_deletion(self, name: str) -> Iterator[None]:
+        """Add to the refusal of an unknown group that it was deleted, if so."""
+        try:
+            yield
+        except Refused as refusal:
+            deletions = self._deleted_groups(name=name)
+            if not deletions or refusal.report.code != reports.group_not_found(name).code:
+                raise
+            message = Message(
+                "Group {name} was deleted at {time}, and deleted groups are not reported. "
+                "'cluster events list' shows the remaining events.",
+                name=deletions[-1].record.object,
+                time=format_time(deletions[-1].at_ms),
+            )
+            raise Refused(replace(refusal.report, message=message)) from None
 
     @answers(api.insight.dependencies)
     def dependencies(self, group: str | None = None) -> list[ResourceNeeds]:

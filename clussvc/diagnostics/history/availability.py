@@ -18,12 +18,15 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId
 from clussvc.model.outages.retention import STATE, TRIMMED
 from clussvc.model.records import GAP, HistoryEntry
+from clussvc.model.service_log.lines import format_duration
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.alternatives import is_idle
 
 RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed", "node.renamed", "cluster.renamed")
 EVENTS: Final = (*REPLAYED, *RENAMES, GAP, STATE, TRIMMED, FARM_HEALTH, "group.instance_added")
 """The events that the calculation needs."""
+
+_OFFLINE_NOTES_MAX: Final = 3
 
 Span = tuple[int, int]
 
@@ -106,6 +109,19 @@ def availability(
                 times.unplanned = _without(_merged(times.unplanned), served)
         found.append(_figures(group, parts, period, assumed))
     return found
+
+
+def describe_offline_time(rows: Iterable[GroupAvailability]) -> list[str]:
+    """Point out the groups whose percentage rests on less than half of the covered time."""
+    notes = [
+        f"{row.name} was offline for most of the observed time. Its percentage refers to the other "
+        f"{format_duration(row.covered_ms - row.offline_ms)}."
+        for row in rows
+        if row.percent is not None and 2 * row.offline_ms > row.covered_ms
+    ]
+    if len(notes) > _OFFLINE_NOTES_MAX:
+        return [f"{len(notes)} groups were offline for most of the observed time. Their percentages refer to the rest."]
+    return notes
 
 
 def _segments(entries: Sequence[HistoryEntry], known: Span, membership: Membership) -> Iterator[_Segment]:

@@ -33,7 +33,7 @@ PERIOD: Final = together(
     option(
         "--since", TIME, "From this time on: 2026-12-31, '2026-12-31 23:59' (UTC), or an age such as 2h.", "since_ms"
     ),
-    option("--until", TIME, "Up to this time.", "until_ms"),
+    option("--until", TIME, "Up to this time. A date means 00:00, so that day is excluded.", "until_ms"),
 )
 CSV: Final = flag("--csv", "Print CSV for a spreadsheet.", "as_csv")
 

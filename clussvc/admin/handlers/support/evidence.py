@@ -410,6 +410,7 @@ class EvidenceCollector:
                 "Some outages are known only roughly, as after a loss of power or quorum, or a network fault between "
                 f"two nodes. The downtime shown for a group may be up to {format_duration(most_ms)} too long."
             )
+        notes += availability.describe_offline_time(rows)
         shown = [*map(encoded, rows)]
         return {"since_ms": since_ms, "until_ms": until_ms, "at_ms": self._now_ms, "groups": shown, "notes": notes}
 
