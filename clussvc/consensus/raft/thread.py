@@ -67,7 +67,6 @@ class RaftThread:
     ) -> None:
         """See :class:`RaftNode`. The state is restored on the caller's thread, so that errors are raised immediately.
 
-        ``on_leader_changed`` is also called after each answer to a change of the members.
         ``on_progress`` is called with the node's position and whether it is reverted, whenever either changes.
         ``slow_sync_ms`` supplies :meth:`RaftNode.disk_probed`; ``on_slow_disks`` gets :attr:`RaftNode.slow_disks`.
         """
@@ -92,8 +91,7 @@ class RaftThread:
         self._settings, self._on_leader_changed = settings, on_leader_changed
         self._on_progress, self._slow_sync_ms, self._on_slow_disks = on_progress, slow_sync_ms, on_slow_disks
         self._reported_progress: tuple[RaftPosition, bool] | None = None
-        self._reported_leader: tuple[int | None, bool] | None = (None, False)
-        """None if a report is due even without a change."""
+        self._reported_leader: tuple[int | None, bool] | None = (None, False)  # None forces the next report.
         self._lock = threading.Lock()
         self._stepping = threading.Lock()
         """Held while the node is in use. It is taken before ``_lock``, and a receiving thread never waits for it."""
@@ -196,11 +194,11 @@ class RaftThread:
         self._submit(partial(self._node.propose, command, timeout_s, done), done)
 
     def add_member(self, node_id: int, done: Done) -> None:
-        """See :meth:`RaftNode.add_member`."""
+        """See :meth:`RaftNode.add_member`. ``on_leader_changed`` is called after the answer."""
         self._submit(partial(self._node.add_member, node_id, partial(self._end_member_change, done)), done)
 
     def remove_member(self, node_id: int, done: Done) -> None:
-        """See :meth:`RaftNode.remove_member`."""
+        """See :meth:`RaftNode.remove_member`. ``on_leader_changed`` is called after the answer."""
         self._submit(partial(self._node.remove_member, node_id, partial(self._end_member_change, done)), done)
 
     def _end_member_change(self, done: Done, outcome: Outcome) -> None:
