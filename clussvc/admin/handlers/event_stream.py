@@ -6,6 +6,7 @@ The cursor serves both pagination and subscription to new events.
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from clussvc import api
@@ -73,18 +74,20 @@ class EventStreamHandler(Handler):
         """Return the local events before a gap, or else another node's events within it; the next cursor; and
         ``lost``.
         """
-        found, lost = self.access.history(after=cursor, limit=limit, only=Selection(before=gap)), False
-        if not found:
-            answers = [
-                reply
-                for reply in self.access.inquire({"topic": "history", "after": cursor}).values()
-                if reply.get("whole")
-            ]
-            most: list[object] = max((reply["entries"] for reply in answers), key=len, default=[])
-            # A node of an earlier release sends events with their secrets.
-            sent, redactor, lost = from_plain(list[HistoryEntry], most)[:limit], self.access.redactor(), not answers
-            found = [replace(each, record=redacted(each.record, redactor, frozenset())) for each in sent]
-        return [each for each in found if only.matches(each)], found[-1].cursor if found else gap, lost
+        local = self.access.history(after=cursor, limit=limit, only=replace(only, before=min(only.before or gap, gap)))
+        if local:
+            return local, local[-1].cursor, False
+        for last in self.access.history(after=cursor, limit=1, only=Selection(before=gap, newest=True)):
+            cursor = last.cursor
+        replies = self.access.inquire({"topic": "history", "after": cursor}).values()
+        answers = [reply["entries"] for reply in replies if reply.get("whole")]
+        most: list[object] = max(answers, key=len, default=[])
+        sent = from_plain(list[HistoryEntry], most)
+        redactor = self.access.redactor()  # A node of an earlier release sends events with their secrets.
+        safe = (replace(entry, record=redacted(entry.record, redactor, frozenset())) for entry in sent)
+        found = list(islice(filter(only.matches, safe), limit))
+        read = found if len(found) == limit else sent
+        return found, read[-1].cursor if read else gap, not answers
 
     @answers(api.event_stream.newest)
     def newest(self, limit: int, only: Selection = EVERYTHING) -> Events:

@@ -233,7 +233,10 @@ class InsightHandler(Handler):
         names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
         if isinstance(target, Group | Resource) and target.instance_of is not None:
             names += tuple(map(configured_name, names))
-        entries = self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms))
+        searched = self._evidence.member_names(target) if isinstance(target, Group) else names
+        entries = self._evidence.newest(Selection(objects=searched, numbered=True, until_ms=at_ms))
+        if isinstance(target, Group):
+            entries = self._evidence.changes_of(target, entries)
         attributes = self._attribute_events(target, at_ms) if isinstance(target, Group | Resource) else []
         entries = sorted([*entries, *attributes], key=lambda each: each.cursor)
         failing = [] if at_ms else self._failing(target)

@@ -21,7 +21,7 @@ from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
 if TYPE_CHECKING:
-    from clussvc.api.results.history import Events
+    from clussvc.api.results.history import Events, PolledEvents
 
 EVENTS_SHOWN: Final = 50
 LIMIT: Final = Number("count", 1, POLL_EVENTS_MAX)
@@ -84,7 +84,7 @@ def _read(session: Session, limit: int, after: int | None, only: Mapping[str, An
     """Return the newest events or those after a cursor, and the next cursor."""
     # 'cluster events' is valid in both syntaxes, and so is this spelling of the options.
     if after is not None:
-        page = session.call(api.event_stream.poll(after, limit, 0, only=Selection(**only)))
+        page = _poll(session, limit, after, Selection(**only))
         cursor = page["cursor"]
         if page.get("lost") and "missing" not in page:  # Earlier releases do not name the period.
             session.note(f"Some events after {after} are missing.")
@@ -99,6 +99,18 @@ def _read(session: Session, limit: int, after: int | None, only: Mapping[str, An
         remedy = f"Raise it, up to --limit={POLL_EVENTS_MAX}, or read from the oldest with --after=0."
         session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
     return {**answer, "events": answer["events"][-limit:]}
+
+
+def _poll(session: Session, limit: int, after: int, only: Selection) -> PolledEvents:
+    """Return the events after a cursor. A poll ends at a gap in the history, so an empty one is continued."""
+    page = session.call(api.event_stream.poll(after, limit, 0, only=only))
+    gaps_end = max((period["before"] for period in page.get("missing", ())), default=0)
+    while not page["events"] and after < page["cursor"] <= gaps_end:
+        after = page["cursor"]
+        following = session.call(api.event_stream.poll(after, limit, 0, only=only))
+        page["events"] = following["events"]
+        page["cursor"] = following["cursor"]
+    return page
 
 
 def _lines(session: Session, events: Iterable[Mapping[str, Any]]) -> Iterator[str]:

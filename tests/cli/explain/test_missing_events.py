@@ -81,3 +81,13 @@ def test_csv_and_json_stay_valid(run, lost):
     assert LACKS in done.stderr
     (period,) = json.loads(run("events list --output json").stdout)["missing"]
     assert period["after"] < lost < period["before"]
+
+
+def test_a_filtered_search_continues_after_the_missing_events(cluster, lost):
+    assert "LATER was created" in cluster("events list --object LATER --after 0 --limit 1")
+
+
+@pytest.mark.parametrize("removal", ["resource delete APP --force", "resource move APP OTHER"])
+def test_a_change_stays_with_the_group_that_had_the_resource(cluster, removal):
+    cluster("group create OTHER", "resource set APP RestartAction=0 --reason CHG-9", removal)
+    assert "CHG-9" in cluster("explain WEB --changes")

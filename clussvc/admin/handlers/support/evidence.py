@@ -16,6 +16,7 @@ from clussvc.diagnostics.history import absences, availability, dates, incidents
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
+from clussvc.diagnostics.history.membership import KINDS, Members
 from clussvc.diagnostics.history.outages import (
     FARM_FAILED,
     FARM_HEALTH,
@@ -73,6 +74,32 @@ class EvidenceCollector:
     def names(self, kind: str, present: Iterable[str]) -> tuple[str, ...]:
         """Return the given names together with the objects' former names."""
         return self._reader.names(kind, present)
+
+    def member_names(self, group: Group) -> tuple[str, ...]:
+        """Return all names of the group, and of the resources that it has or once had."""
+        names = [name for members in self._members(group) for kind in KINDS for name in members.names(kind)]
+        return (*self._resource_names(group), *names)
+
+    def changes_of(self, group: Group, entries: Iterable[HistoryEntry]) -> list[HistoryEntry]:
+        """Keep the events of the group and its resources, and those of former resources while they were in it."""
+        parts = self._members(group)
+        present = set(self._resource_names(group))
+
+        def is_own(entry: HistoryEntry) -> bool:
+            key = entry.record.kind, entry.record.object
+            return entry.record.object in present or any(members.has(key, entry.cursor) for members in parts)
+
+        return list(filter(is_own, entries))
+
+    def _resource_names(self, group: Group) -> tuple[str, ...]:
+        resources = self._access.config().resources_of(group.instance_of or group.id)
+        return self.names("resource", (resource.name for resource in resources))
+
+    def _members(self, group: Group) -> list[Members]:
+        """Include the parent of an instance, under which its changes are recorded."""
+        config = self._access.config()
+        membership = self._reader.membership([group])
+        return [membership.of(config, config.groups[key]) for key in {group.id, group.instance_of or group.id}]
 
     def describe_missing(self, only: Selection, after: int = 0) -> list[str]:
         """Return a note if the event history lacks a part of the searched period."""
@@ -246,17 +273,14 @@ class EvidenceCollector:
         return sentences + [f"Changes before the failure may be missing. {note}" for note in notes]
 
     def _with_changes(self, group: Group, outage: Outage, own: Sequence[HistoryEntry]) -> Sequence[HistoryEntry]:
-        """Add the group's other events around an outage. An instance's changes are recorded under its parent."""
-        config = self._access.config()
-        parts = {group.id, group.instance_of or group.id}
-        names = self.names("group", (config.groups[part].name for part in parts))
-        names += self.names("resource", (resource.name for part in parts for resource in config.resources_of(part)))
+        """Add the group's other events around an outage."""
+        names = self.member_names(group)
         cursor = outage.steps[0].cursor
         only = Selection(objects=names, numbered=True)
         changes = self._access.history(after=0, limit=PAGE, only=replace(only, newest=True, before=cursor))
         changes += self._access.history(after=cursor, limit=PAGE, only=only)
         changes += self._access.history(after=0, limit=PAGE, only=Selection(objects=names, newest=True))
-        return merged([entry for entry in own if entry.record.name != STATE], changes)
+        return merged([entry for entry in own if entry.record.name != STATE], self.changes_of(group, changes))
 
     def _logs_around(self, outage: Outage) -> dict[str, list[LogLine]]:
         unknown = outage.onset.at_least and outage.cause.name in LOSSES
