@@ -227,7 +227,10 @@ def _problems_everywhere(
     nodes, running = interface_nodes(desired, resource)
     found: list[str] = []
     for node in nodes:
+        earlier_timeout = outcome.timeout
         problems = _problems_on(access, desired, resource, node, names, outcome) if desired.nodes[node].up else ()
+        if running and outcome.timeout and _is_lost_among(access, node, nodes):
+            outcome.timeout = earlier_timeout  # Skip it as if it were down already. The other nodes check the change.
         if problems and running:
             return problems
         if not problems and not running:
@@ -235,6 +238,13 @@ def _problems_everywhere(
             return ()
         found += problems
     return found
+
+
+def _is_lost_among(access: ClusterAccess, node: NodeId, nodes: Sequence[NodeId]) -> bool:
+    """Return whether the heartbeats of a node have stopped, but not those of all these nodes."""
+    limit_ms = 2 * access.config().timing.heartbeat_interval_ms
+    silent = {key for key, peer in access.view().peers.items() if peer.silent_ms is None or peer.silent_ms > limit_ms}
+    return node in silent and not silent.issuperset(nodes)
 
 
 def _problems_on(
