@@ -354,7 +354,7 @@ def test_files_change_only_with_a_reload_or_a_restart(driver, tmp_path):
 
     change(driver, app, ReloadRequest=1)
     wait_until(lambda: (tmp_path / "seen").exists() and "two" == (tmp_path / "seen").read_text(), "it has reloaded")
-    wait_until(lambda: warning(driver, RESTART_PENDING_KEY).endswith(" StopTimeout"), "the rest still waits")
+    wait_until(lambda: warning(driver, RESTART_PENDING_KEY).endswith("apply StopTimeout"), "the rest still waits")
     assert "ConfigFiles" not in warning(driver, RESTART_PENDING_KEY)
     assert not extra.exists() and ["app.conf"] == os.listdir(conf.parent)
 
