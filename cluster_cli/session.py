@@ -65,7 +65,9 @@ class Session:
     watches_programs: bool = False
     """Whether a start also waits for new programs to keep running, which takes seconds."""
     waits: bool = False
-    """The user said how long to wait: ``timeout_s``, or without limit if that is None."""
+    """The command waits for its result: for ``timeout_s``, or without limit if that is None."""
+    waits_by_default: bool = False
+    """It waits because it was typed at a terminal, and not because of an option."""
     timeout_s: float | None = None
     whatif: bool = False
     """This is a dry run: changes are only collected, not made."""
@@ -138,6 +140,10 @@ class Session:
     def limit_s(self, default_s: float | None = None) -> float | None:
         """Return how long the command waits; None is without limit."""
         return self.timeout_s if self.waits else default_s
+
+    def bounded_limit_s(self, default_s: float) -> float | None:
+        """Return a limit that only an option lifts: of an operation's step, or of a wait that may never end."""
+        return default_s if self.waits_by_default else self.limit_s(default_s)
 
     def option(self, name: str) -> str:
         """Spell a Linux-style option in the user's syntax, for a message."""

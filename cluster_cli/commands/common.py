@@ -26,6 +26,7 @@ from cluster_cli.output import tables
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, UsageError, WaitState
 
+MEMBERSHIP_S = 30.0
 SETTLE_S: Final = 12.0
 """Enough for two runs that are too short to prove a program."""
 
@@ -156,9 +157,10 @@ def wait_for_outcome(
 
 
 def wait_for_membership(session: Session) -> None:
-    """With --wait or --timeout, wait until the service has started and its node is a member."""
+    """If the command waits, first wait until the service has started and its node is a member."""
     if session.waits:
-        session.wait(lambda: _is_member(session), session.timeout_s)
+        session.busy("Waiting for this node to be a member...")
+        session.wait(lambda: _is_member(session), session.bounded_limit_s(MEMBERSHIP_S))
 
 
 def _is_member(session: Session) -> WaitState:
@@ -169,7 +171,7 @@ def _is_member(session: Session) -> WaitState:
 
 
 def after_start(session: Session, groups: Sequence[str], screen: Screen) -> Screen:
-    """With --wait, fail a start whose program turns out to crash. One without checks is online once it is spawned."""
+    """When waiting, fail a start whose program turns out to crash. One without checks is online once it is spawned."""
     if screen.status or not session.watches_programs or session.level < 3:
         return screen
     for group in groups:

@@ -20,7 +20,7 @@ _OF_QUERIES: Final = (
 _OF_LOCAL_CHANGES: Final = (
     flag("--force", "Make the change even if it is risky."),
     option("--reason", kinds.Anything("text"), "Record this reason in the event history."),
-    flag("--wait", "Wait until the operation has finished, however long it takes."),
+    flag("--wait", "Wait for the result without a limit, also in a script."),
     option("--timeout", kinds.Amount("duration", "s", 0, WAIT_S_MAX), "Wait at most this long."),
     flag("--no-wait", "Return as soon as the change is accepted."),
     *_OF_QUERIES,

@@ -16,7 +16,7 @@ from cluster_cli.commands.services import running
 from cluster_cli.output import render, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import FAILURES, STATUS_PENDING, Session, UsageError, report_of
-from cluster_cli.verbs import errors
+from cluster_cli.verbs import errors, waiting
 from cluster_cli.verbs.errors import ExitCode
 from cluster_cli.verbs.progress import Progress
 
@@ -31,6 +31,9 @@ class LinuxSession(Session):
         force, timeout_s = bool(common.get("force")), common.get("timeout")
         if self._no_wait and (common.get("wait") or timeout_s is not None):
             raise UsageError("--no-wait cannot be combined with --wait or --timeout.")
+        has_wait_option = bool(self._no_wait or common.get("wait") or timeout_s is not None)
+        is_change = "wait" in common and not common.get("dry_run")
+        waits_by_default = is_change and not has_wait_option and waiting.waits_by_default()
         super().__init__(
             target=common["cluster"],
             socket_path=common["socket"],
@@ -41,8 +44,9 @@ class LinuxSession(Session):
             force=force,
             confirmed=force,
             on_risk="proceed" if force else "refuse",
-            watches_programs=bool(common.get("wait")),
-            waits=bool(self._no_wait or common.get("wait") or timeout_s is not None),
+            watches_programs=bool(common.get("wait")) or waits_by_default,
+            waits=has_wait_option or waits_by_default,
+            waits_by_default=waits_by_default,
             timeout_s=0 if self._no_wait else timeout_s,
             print_progress=self._print_progress,
         )
@@ -117,6 +121,13 @@ class LinuxSession(Session):
             if isinstance(error, UsageError) and not self.json:
                 raise
             report = report_of(error)
+        except KeyboardInterrupt:
+            self._progress.stop()
+            if self.sent and self.request:
+                streams.print_error(
+                    "\nNote: Interrupting does not undo the change. For its result, run: cluster status"
+                )
+            raise
         finally:
             self._progress.stop()
         if self.request and report.code in ("outcome-unknown", "connection-lost"):

@@ -161,6 +161,7 @@ class Runner:
         if machine not in self._shells:
             words = ["bash", "--norc"] if machine == "host" else [*LAB, "on", machine, "bash", "--norc"]
             self._shells[machine] = Shell(words, self._directory, self._environment())
+            self._shells[machine].run("export CLUSSVC_WAIT=yes", "")  # Readers type the commands at a terminal.
             if machine == "host":
                 # It sees this computer's files, so keep it away from a cluster service that may run here.
                 self._shells[machine].run(f"export CLUSSVC_SOCKET={self._directory}/none", "")

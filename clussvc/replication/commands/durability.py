@@ -160,7 +160,7 @@ def _require_support(replicas: Replicas, changes: Mapping[str, object]) -> None:
 
 def wait_limit_s(session: Session, default_s: float) -> float:
     """Return how long to wait for a change to take effect."""
-    limit_s = session.limit_s(default_s)
+    limit_s = session.bounded_limit_s(default_s)
     return float("inf") if limit_s is None else limit_s
 
 

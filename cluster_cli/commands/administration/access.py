@@ -31,7 +31,7 @@ _NAME: Final = argument("name", TEXT)
 def create_certificate(session: Session, name: str, role: str | None, given: str | None) -> Screen:
     """Issue a certificate, and write it to a directory.
 
-    With --wait, the command first waits until the node is a member.
+    On a terminal or with --wait, the command first waits until the node is a member.
     """
     common.wait_for_membership(session)
     issued = session.call(api.cluster.make_admin_certificate(name, role or "read-only"))

@@ -82,7 +82,7 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
 def apply(session: Session, file: str, prune: bool, var: Sequence[str], var_file: str | None) -> Screen:
     """Make the configuration match an exported file.
 
-    The FILE - is standard input. --dry-run shows the difference. With --wait or --timeout, it fails unless the groups
+    The FILE - is standard input. --dry-run shows the difference. If the command waits, it fails unless the groups
     in which it starts resources come online.
     """
     with yaml_file.opened(session, file, var, var_file) as document:
@@ -114,7 +114,7 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
     The offline GROUPS, by default all, come online on the nodes where their services run. This needs maintenance mode.
     """
     session.busy("Probing the nodes...")
-    limit_s = session.limit_s(ADOPTION_WAIT_S)
+    limit_s = session.bounded_limit_s(ADOPTION_WAIT_S)
     # The service goes on after the command has stopped waiting.
     step_limit_s = max(limit_s, ADOPTION_WAIT_S) if limit_s and session.level >= 3 else limit_s
     start = api.configuration.adopt([*groups], step_limit_s)

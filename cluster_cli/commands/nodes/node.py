@@ -102,7 +102,7 @@ def name_or_local(session: Session, name: str | None) -> str:
 def add(session: Session, name: Sequence[str], ssh: bool, valid_for: int | None) -> Screen:
     """Print the command with which each new machine joins.
 
-    With --wait, the command first waits until this node is a member.
+    On a terminal or with --wait, the command first waits until this node is a member.
     """
     if ssh and valid_for:
         raise UsageError("--valid-for cannot be combined with --ssh.")
@@ -155,7 +155,7 @@ def pause(session: Session, node: str | None) -> Screen:
 def drain(session: Session, node: str | None) -> Screen:
     """Pause a node and move its groups to other nodes.
 
-    Without --wait or --timeout, it returns while the groups are still moving.
+    In a script without --wait or --timeout, it returns while the groups are still moving.
     """
     name = name_or_local(session, node)
     session.progress(f"Pausing node '{name}' and moving its groups to other nodes...\n")
@@ -278,9 +278,11 @@ def start(session: Session, node: str | None, **options: str | bool | None) -> S
     remarks = start_local_service(session, switches, restart=bool(running))
     stays_out = options["fix_quorum"] or options["no_quorum_logging"]
     forces_alone = options["force_quorum"] and not remarks
-    if stays_out or not (session.waits or forces_alone):
+    needs_other_starts = options["force_quorum"] and remarks and session.waits_by_default
+    if stays_out or needs_other_starts or not (session.waits or forces_alone):
         return common.done(" ".join(["The cluster service was started.", *remarks]))
-    limit_s = session.limit_s(START_S)
+    limit_s = session.bounded_limit_s(START_S)
+    session.busy("Waiting for this node to be a member...")
     progress, reason = common.poll_for_outcome(session, lambda: recovery.membership(session), limit_s)
     screen = common.table(session, "node", None) if progress is WaitState.DONE else common.done(" ".join(remarks))
     return common.with_outcome(progress, reason, screen)
@@ -388,7 +390,7 @@ def force_cleanup(session: Session, node: str | None) -> Screen:
             "node-already-up",
         )
     session.require_force("This machine's copy of the configuration and its keys would be deleted.")
-    limit_s = session.limit_s(WAIT_FOR_MONITORS_S)
+    limit_s = session.bounded_limit_s(WAIT_FOR_MONITORS_S)
     args = [
         "forcecleanup",
         "--wait",

@@ -74,7 +74,7 @@ def _followed(session: Session, setting: str) -> Screen:
         is_pending = any(node["reachable"] and node["setting"] != setting for node in nodes)
         return WaitState.PENDING if is_pending else WaitState.DONE
 
-    session.wait(poll, session.limit_s(FOLLOW_S))
+    session.wait(poll, session.bounded_limit_s(FOLLOW_S))
     return status(session)
 
 

@@ -97,7 +97,7 @@ def _still_answers(session: Session) -> tuple[WaitState, str]:
 def startup(session: Session, named: str | None, all_: bool = True) -> Screen:
     """Start all nodes, using ssh as root."""
     _require_all("start", all_)
-    limit_s = session.limit_s(WAIT_S)
+    limit_s = session.bounded_limit_s(WAIT_S)
     hosts = {host: [host] for host in split_list(named or "")} or _other_nodes(session, limit_s)
     session.progress(f"Starting the cluster service on {', '.join(hosts) or 'this node'}...")
     with ThreadPoolExecutor(max_workers=16) as pool:

@@ -113,9 +113,9 @@ def stop(session: Session, farm: str, node: str | None, port: RuleScope | None) 
 def drain(session: Session, farm: str, node: str | None, port: RuleScope | None) -> Screen:
     """Accept no new connections, and stop when the open ones have ended.
 
-    Without --wait or --timeout, it returns while the host is still draining.
+    In a script without --wait or --timeout, it returns while the host is still draining.
     """
-    if port and session.limit_s(0) != 0:
+    if port and session.bounded_limit_s(0) != 0:
         raise UsageError("The drain of a single rule cannot be awaited; leave out --wait and --timeout.")
     return _control(session, farm, node, "drain" if port else "drainstop", port)
 
@@ -124,6 +124,7 @@ def _control(session: Session, farm: str, node: str | None, command: str, port: 
     cluster = session.call(api.nlb.clusters(farm))[0]
     answers = farms.control_hosts(session, cluster["name"], command, node or "", port or EVERY_RULE)
     if command == "drainstop" and session.waits:
+        session.busy("Waiting for the open connections to end...")
         deadline_s = None if session.timeout_s is None else time.monotonic() + session.timeout_s
         answers = farms.drained(session, cluster["name"], answers, deadline_s)
     return farms.describe_control(command, [(cluster, answers)], program="cluster nlb")

@@ -27,7 +27,7 @@ def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
     row = common.single(session.call(Owner.of(kind, name).status()))
     group = row["name" if is_group else "group"]
     if session.call(api.group.restart_steps(group)):
-        limit_s = session.limit_s(STEP_S)
+        limit_s = session.bounded_limit_s(STEP_S)
         start = api.group.rolling_restart if is_group else api.resource.rolling_restart
         step_s = None if limit_s is None else max(limit_s, STEP_S) if session.level >= 3 else limit_s
         return commands.operation.perform(session, start(name, step_s), lambda _: common.table(session, kind, shown))

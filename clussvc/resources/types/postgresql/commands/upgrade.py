@@ -34,7 +34,7 @@ def update(session: Session, group: str, programs: str | None) -> Screen:
     The replicas restart first, one at a time, and the primary after one switchover. --dry-run shows the running and
     the installed versions.
     """
-    limit_s = session.limit_s(STEP_S)
+    limit_s = session.bounded_limit_s(STEP_S)
     step_s = None if limit_s is None else max(limit_s, STEP_S)
     screen = procedure.perform(session, requests.update(group, programs or "", step_s), has_limit=True)
     if screen.status == STATUS_PENDING:
