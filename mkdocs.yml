@@ -16,7 +16,6 @@ theme:
   features:
     - content.code.copy
     - navigation.footer
-    - navigation.tabs
     - navigation.top
     - search.highlight
 
@@ -49,18 +48,24 @@ nav:
       - getting-started/quickstart.md
       - getting-started/your-application.md
       - getting-started/lab.md
+      - getting-started/production-checklist.md
   - Concepts:
       - concepts/overview.md
       - concepts/quorum-and-split-brain.md
       - concepts/status-and-health.md
       - concepts/suspension.md
       - concepts/comparison.md
+  - Guarantees and design:
+      - safety.md
+      - performance.md
+      - releases.md
+      - architecture.md
   - Migration:
-      - getting-started/from-pacemaker.md
-      - getting-started/pacemaker-takeover.md
-      - getting-started/from-keepalived.md
-      - getting-started/from-patroni.md
-      - getting-started/from-windows.md
+      - migration/from-pacemaker.md
+      - migration/pacemaker-takeover.md
+      - migration/from-keepalived.md
+      - migration/from-patroni.md
+      - migration/from-windows.md
   - How-to guides:
       - Applications:
           - how-to/applications.md
@@ -78,20 +83,7 @@ nav:
           - how-to/group-dependencies.md
           - how-to/parallel-groups.md
           - how-to/capacity.md
-      - Databases:
-          - how-to/postgresql-replication.md
-          - how-to/postgresql-shared-disk.md
-          - postgresql/durability.md
-          - postgresql/backups.md
-          - operations/postgresql-restore.md
-          - operations/restore-tests.md
-          - postgresql/monitoring.md
-          - postgresql/pgbouncer.md
-          - postgresql/slots.md
-          - postgresql/tls.md
-          - postgresql/adoption.md
-          - postgresql/standby-cluster.md
-          - postgresql/upgrades.md
+      - MariaDB and transactions:
           - how-to/mariadb.md
           - how-to/mariadb-backups.md
           - how-to/distributed-transactions.md
@@ -119,13 +111,25 @@ nav:
           - how-to/probe-port.md
           - how-to/reset-connections.md
           - how-to/clouds.md
+  - PostgreSQL:
+      - postgresql/replication.md
+      - postgresql/shared-disk.md
+      - postgresql/durability.md
+      - postgresql/backups.md
+      - postgresql/restore.md
+      - postgresql/monitoring.md
+      - postgresql/pgbouncer.md
+      - postgresql/slots.md
+      - postgresql/tls.md
+      - postgresql/adoption.md
+      - postgresql/standby-cluster.md
+      - postgresql/upgrades.md
   - Operations:
       - Finding problems:
           - operations/troubleshooting.md
           - operations/logs.md
           - operations/monitoring.md
           - operations/web-console.md
-          - operations/testing.md
       - Making changes:
           - operations/moving-groups.md
           - operations/changing-properties.md
@@ -133,7 +137,7 @@ nav:
           - operations/deployments.md
           - operations/pipelines.md
           - operations/operations.md
-          - how-to/ansible.md
+          - operations/ansible.md
       - Maintaining nodes:
           - operations/maintenance.md
           - operations/patching.md
@@ -145,6 +149,7 @@ nav:
           - operations/secrets.md
       - Recovery:
           - operations/backup-and-restore.md
+          - operations/restore-tests.md
           - operations/disaster-recovery.md
           - operations/quorum-disk-replacement.md
   - Reference:
@@ -152,14 +157,8 @@ nav:
           - reference/limits.md
           - reference/platforms.md
           - reference/testing-status.md
-          - performance.md
-          - safety.md
-          - releases.md
       - Commands and APIs:
           - reference/commands.md
-          - man/cluster.1.md
-          - man/nlb.1.md
-          - man/clussvc.8.md
           - reference/api.md
           - reference/http-api.md
       - Configuration:
@@ -175,44 +174,46 @@ nav:
           - reference/metrics.md
           - reference/health-checks.md
           - reference/host-checks.md
-  - Development:
-      - Scripts and plug-ins:
-          - reference/writing-resources.md
-          - plugins/index.md
-          - plugins/declarations.md
-          - plugins/checks.md
-          - plugins/replication.md
-          - plugins/commands.md
-          - plugins/templates.md
-          - plugins/testing.md
-          - plugins/reference.md
-      - Internals:
-          - architecture.md
-          - internals-glossary.md
-      - Design decisions:
-          - decisions/README.md
-          - decisions/membership.md
-          - decisions/heartbeats.md
-          - decisions/counters.md
-          - decisions/timing-profiles.md
-          - decisions/partial-faults.md
-          - decisions/suspension.md
-          - decisions/autonomous-groups.md
-          - decisions/waiting.md
-          - decisions/fencing.md
-          - decisions/replicated-log.md
-          - decisions/tie-breakers.md
-          - decisions/quorum-disk.md
-          - decisions/change-of-quorum.md
-          - decisions/groups.md
-          - decisions/primary-election.md
-          - decisions/databases.md
-          - decisions/disks.md
-          - decisions/network-services.md
-          - decisions/load-balancing.md
-          - decisions/packet-filter.md
-          - decisions/operations.md
-          - decisions/interfaces.md
-          - decisions/resource-types.md
-          - decisions/aborts.md
-          - decisions/guarded-paths.md
+  - Man pages:
+      - man/cluster.1.md
+      - man/nlb.1.md
+      - man/clussvc.8.md
+  - Plug-ins:
+      - plugins/writing-resources.md
+      - plugins/index.md
+      - plugins/declarations.md
+      - plugins/checks.md
+      - plugins/replication.md
+      - plugins/commands.md
+      - plugins/templates.md
+      - plugins/testing.md
+      - plugins/reference.md
+  - Internals:
+      - internals/glossary.md
+  - Decisions:
+      - decisions/README.md
+      - decisions/membership.md
+      - decisions/heartbeats.md
+      - decisions/counters.md
+      - decisions/timing-profiles.md
+      - decisions/partial-faults.md
+      - decisions/suspension.md
+      - decisions/autonomous-groups.md
+      - decisions/waiting.md
+      - decisions/fencing.md
+      - decisions/replicated-log.md
+      - decisions/tie-breakers.md
+      - decisions/quorum-disk.md
+      - decisions/change-of-quorum.md
+      - decisions/groups.md
+      - decisions/primary-election.md
+      - decisions/databases.md
+      - decisions/disks.md
+      - decisions/network-services.md
+      - decisions/load-balancing.md
+      - decisions/packet-filter.md
+      - decisions/operations.md
+      - decisions/interfaces.md
+      - decisions/resource-types.md
+      - decisions/aborts.md
+      - decisions/guarded-paths.md

@@ -58,7 +58,7 @@ def test_decisions_are_named_by_subject_and_state_the_decision() -> None:
         assert "**Decision.**" in page.read_text(), page.name
 
 
-@pytest.mark.parametrize("path", [DOCS / "reference" / "glossary.md", DOCS / "internals-glossary.md"], ids=page_id)
+@pytest.mark.parametrize("path", [DOCS / "reference" / "glossary.md", DOCS / "internals/glossary.md"], ids=page_id)
 def test_glossary_is_sorted_and_has_no_duplicates(path: Path) -> None:
     sections = [[row[0].strip("*").casefold().replace("-", " ") for row in rows] for _, rows in tables(path)]
     assert sections

@@ -111,7 +111,7 @@ def on_quickstart(page: str, **details) -> Guide:
 
 
 REPLICATION = on_quickstart(
-    "how-to/postgresql-replication.md",
+    "postgresql/replication.md",
     needs=("psql", "/usr/lib/postgresql"),
     # The page only mentions that readers can use a load-balanced address.
     cleanup=run(
@@ -134,7 +134,7 @@ MARIADB_STEPS = Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB)
 BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
 
 SHARED_DISK_DATABASE = Guide(
-    page="how-to/postgresql-shared-disk.md",
+    page="postgresql/shared-disk.md",
     needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
     setup=new_lab("--nodes 2")
     + run(
@@ -209,7 +209,7 @@ GUIDES = (
     ),
     on_quickstart("operations/troubleshooting.md"),
     on_quickstart("operations/logs.md"),
-    on_quickstart("operations/testing.md", substitutions={"--for 10min": "--for 1s"}),
+    on_quickstart("getting-started/production-checklist.md", substitutions={"--for 10min": "--for 1s"}),
     on_quickstart("operations/web-console.md"),
     on_quickstart("operations/monitoring.md", needs=("haproxy",)),
     on_quickstart(
@@ -300,7 +300,7 @@ GUIDES = (
     DJANGO,
     REPLICATION,
     Guide(
-        page="operations/postgresql-restore.md",
+        page="postgresql/restore.md",
         after=REPLICATION,
         setup=run("NODE2", "sh $FILES/base-backup"),
         substitutions={"2026-03-01 12:00:00+00": "$(cat /srv/shared/target-time)"},

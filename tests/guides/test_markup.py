@@ -12,7 +12,7 @@ from tests.sites.guides import SITE_GUIDES
 pytestmark = pytest.mark.suite("unit")
 
 NOT_GUIDES = {
-    "how-to/ansible.md",
+    "operations/ansible.md",
     "how-to/mirrored-disk.md",
     "operations/operations.md",
     "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.

@@ -117,7 +117,7 @@ def test_unsuitable_disks_are_refused(pair):
 
 def test_the_guide_works_as_written_and_its_disks_can_be_used_again(pair):
     for step in parse((DOCS / "how-to/mirrored-disk.md").read_text()):
-        script = "\n".join(("set -e", *step.commands))
+        script = "\n".join(("set -e", "export CLUSSVC_WAIT=yes", *step.commands))
         for old, new in IN_THE_LAB.items():
             script = script.replace(old, new)
         for name in step.machines:

@@ -19,7 +19,7 @@ def notified(*states):
 # The first two calls come from keepalived itself, which may also report the states in which it starts.
 CUT_OVER = ("MASTER", "STOP", "MASTER", "FAULT", "MASTER")
 GUIDE = Guide(
-    page="getting-started/from-keepalived.md",
+    page="migration/from-keepalived.md",
     setup=new_lab("--cluster loopback")
     + run(
         NODES,

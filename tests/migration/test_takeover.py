@@ -16,7 +16,7 @@ from tests.waiting import wait_until
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("pacemakerd", "crm", "socat"))), reason="needs Pacemaker")
 
 FILES = Path(__file__).parent / "takeover"
-GUIDE = (DOCS / "getting-started/pacemaker-takeover.md").read_text()
+GUIDE = (DOCS / "migration/pacemaker-takeover.md").read_text()
 FORWARD, BACK, DOWNTIME = re.split("## Going back|## Migrating with downtime", GUIDE)
 # The servers' process ids, and the time of the last start, promotion or demotion of the replica.
 STATE = "(pgrep -a socat; stat -c %y /run/Stateful-db.state; ip -br -4 address)"

@@ -10,7 +10,7 @@ from clussvc.resources.types.catalogue import _checked
 from cluster_cli import templates
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGES = [*sorted(DOCS.glob("plugins/*.md")), DOCS / "reference/writing-resources.md"]
+PAGES = sorted(DOCS.glob("plugins/*.md"))
 BLOCKS = [code for page in PAGES for code in re.findall(r"^```python.*?\n(.*?)^```", page.read_text(), re.M | re.S)]
 TYPES = {re.search(r"^class (\w+)\(.*\n.*info = ", code, re.M)[1]: code for code in BLOCKS if "    info = " in code}
 

@@ -23,7 +23,7 @@ PRIVATE = "/etc/postgresql /var/lib/postgresql /var/log /srv /mnt"
 
 
 def blocks(heading):
-    page = (REPOSITORY / "docs/how-to/postgresql-shared-disk.md").read_text()
+    page = (REPOSITORY / "docs/postgresql/shared-disk.md").read_text()
     section = page.split(f"\n## {heading}\n")[1].partition("\n## ")[0]
     return re.findall(r"```sh\n(.*?)```", re.sub(r"\b15\b", OLD, section), re.DOTALL)
 
@@ -31,7 +31,7 @@ def blocks(heading):
 def paste(node, *commands):
     variables = f"CLUSSVC_SOCKET={node.socket} PGBACKREST_LOCK_PATH=/run/postgresql PGBACKREST_LOG_LEVEL_FILE=off"
     function = f'cluster() {{ {sys.executable} -m cluster_cli.main "$@"; }}'
-    shell(node, "\n".join([f"export {variables}", function, *commands]))
+    shell(node, "\n".join([f"export CLUSSVC_WAIT=yes {variables}", function, *commands]))
 
 
 @pytest.mark.skipif(OLD == "18" or not NEW.exists(), reason="needs two major versions")

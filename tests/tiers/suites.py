@@ -134,8 +134,8 @@ SUITES = (
     _on_debian_13("distribution-system", "system", 40),
     _simulated("mutations", "known bugs that the simulator must catch", 24),
     _simulated("largest", "a simulated cluster of 64 nodes", 3),
-    _sweep("fuzz", "random inputs for each C parser", 5, "script/fuzz"),
-    _sweep("soak", "random scenarios in the simulator", 20, "script/soak"),
+    _sweep("fuzz", "random inputs for each C parser", 30, "script/fuzz"),
+    _sweep("soak", "random scenarios in the simulator", 30, "script/soak"),
     _sweep("torture", "random faults in five real nodes", 30, "script/torture", packages="all_tests"),
     _sweep("mirror-soak", "random power and link failures of a mirror", 30, "script/test-machines", needs_root=True),
 )

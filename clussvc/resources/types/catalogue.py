@@ -1,7 +1,7 @@
 """Catalogue (registry) of resource types: finds the class of a type by its name.
 
 Built-in types are listed in ``BUILT_IN``. An installed package registers its types in the entry point group
-``clussvc.resource_types`` (see docs/reference/writing-resources.md).
+``clussvc.resource_types`` (see docs/plugins/writing-resources.md).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Import of keepalived.conf (docs/getting-started/from-keepalived.md).
+"""Import of keepalived.conf (docs/migration/from-keepalived.md).
 
 The translation marks each statement that it reads. Any other is reported, unless :mod:`.keywords` lists it as
 irrelevant, so an unknown keyword never changes the meaning silently.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).parents[3] / "docs/reference/writing-resources.md"
+PAGE = Path(__file__).parents[3] / "docs/plugins/writing-resources.md"
 
 
 def printed(label: str) -> str:

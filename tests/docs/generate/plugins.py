@@ -39,8 +39,8 @@ _MODULES = (
 
 _ON_OTHER_PAGES = {
     "api": "../reference/api.md",
-    "Resource": "../reference/writing-resources.md#the-resource-object",
-    "ResourceType": "../reference/writing-resources.md#resource-types",
+    "Resource": "writing-resources.md#the-resource-object",
+    "ResourceType": "writing-resources.md#resource-types",
     **dict.fromkeys(("Capability", "PropertyInfo", "ResourceTypeInfo"), "declarations.md"),
     **dict.fromkeys(("RebuildableType", "ReplicaType", "RestoreTestable"), "replication.md"),
     **dict.fromkeys(("DeclarationContract", "ResourceContract"), "testing.md"),

@@ -43,6 +43,7 @@ def shell(machine, command):
     variables = [
         "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
         "HOME=/root",
+        "CLUSSVC_WAIT=yes",  # As at a terminal.
         "PIP_NO_INDEX=1",
         "PIP_FIND_LINKS=/srv/dist/index",
     ]

@@ -164,7 +164,7 @@ def _documented_members():
     from tests.docs.generate import plugins
 
     docs = Path(clussvc.__file__).parents[1] / "docs"
-    pages = [*docs.glob("plugins/*.md"), docs / "reference/writing-resources.md"]
+    pages = [*docs.glob("plugins/*.md"), *docs.glob("reference/writing-resources.md")]  # Its place until 0.4.0.
     code = re.findall(r"(?s)```.*?```|`[^`]+`", "\n".join(page.read_text() for page in pages))
     words = set(re.findall(r"\w+", " ".join(code)))
     listed = {owner: names.split() for owner, names in plugins._PUBLIC_MEMBERS.items()}

@@ -15,7 +15,7 @@ from clussvc.resources.types.catalogue import TypeCatalogue
 from tests.adapters.resources.conftest import Driver, spec
 from tests.ports import free_port
 
-PAGE = Path(__file__).parents[4] / "docs/reference/writing-resources.md"
+PAGE = Path(__file__).parents[4] / "docs/plugins/writing-resources.md"
 
 
 def block(label: str) -> str:
