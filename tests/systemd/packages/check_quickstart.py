@@ -38,7 +38,7 @@ def downloads(dist, tmp_path_factory):
     return directory
 
 
-def shell(machine, command):
+def shell(machine, command, umask):
     """Return the exit code and the output of a command in root's usual environment."""
     variables = [
         "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
@@ -47,7 +47,7 @@ def shell(machine, command):
         "PIP_NO_INDEX=1",
         "PIP_FIND_LINKS=/srv/dist/index",
     ]
-    words = [*machine.enter_command(), "env", "-i", *variables, "bash", "-ec", f"cd; {command}"]
+    words = [*machine.enter_command(), "env", "-i", *variables, "bash", "-ec", f"umask {umask}; cd; {command}"]
     return run(words)
 
 
@@ -58,7 +58,7 @@ def run(words):
     return done.returncode, done.stdout
 
 
-def install(machine, archive, source):
+def install(machine, archive, source, umask):
     blocks = [text for _, text in code_blocks(PAGES / "installation.md")]
     archive.run_on(machine, "install", "-y", "python3")  # The quickstart's web server.
     machine.sh("cp /srv/dist/clussvc* .")
@@ -67,12 +67,14 @@ def install(machine, archive, source):
         for command in split_commands(block):
             if packages := re.fullmatch(r"apt-get install ([\w -]+)", command):
                 archive.run_on(machine, "install", "-y", *packages[1].split())
+            elif command.startswith("umask "):
+                umask = command.split()[1]  # It lasts for this login. The quickstart is followed in another.
             elif not command.startswith(("dnf ", "zypper ")):
-                exit_code, output = shell(machine, command.replace("URL", "file:///srv/dist/clone"))
+                exit_code, output = shell(machine, command.replace("URL", "file:///srv/dist/clone"), umask)
                 assert 0 == exit_code, f"{command}\n{output}"
 
 
-def perform(network, machine, command, checks):
+def perform(network, machine, command, checks, umask):
     """Run one command of the quickstart, and return its output."""
     outputs = []
 
@@ -80,7 +82,7 @@ def perform(network, machine, command, checks):
         if machine == "client":
             exit_code, output = run([*network.at_switch, "env", "no_proxy=*", "sh", "-c", command])
         else:
-            exit_code, output = shell(network.hosts[machine.lower()], command)
+            exit_code, output = shell(network.hosts[machine.lower()], command, umask)
         outputs.append(output)
         return checks.problem(exit_code, output)
 
@@ -91,15 +93,16 @@ def perform(network, machine, command, checks):
     return outputs[-1]
 
 
+@pytest.mark.parametrize("umask", ["022", "077"])
 @pytest.mark.parametrize("source", BLOCKS)
-def test_an_installation_follows_the_quickstart_through_a_failover(source, downloads, tmp_path):
+def test_an_installation_follows_the_quickstart_through_a_failover(source, umask, downloads, tmp_path):
     page = (PAGES / "quickstart.md").read_text().replace("10.77.0.1", "192.0.2.").replace("10.77.0.", "192.0.2.")
     # A busy test host must not cause failovers of its own.
     tokens = {"cluster create PAYROLL": "cluster create PAYROLL --profile wan"}
     archive = Archive(tmp_path, "bookworm")
     with three_machines(tmp_path, minimal_root("bookworm"), downloads) as network:
         for machine in network.hosts.values():
-            install(machine, archive, source)
+            install(machine, archive, source, umask)
 
         for step in takewhile(lambda step: "script/lab boot" not in step.commands[0], parse(page)):
             (name,) = step.machines
@@ -112,7 +115,7 @@ def test_an_installation_follows_the_quickstart_through_a_failover(source, downl
                     command = command.replace(placeholder, value)
                 if step.stdin:
                     command += f" <<'END'\n{step.stdin}END"
-                output = perform(network, name, command, checks)
+                output = perform(network, name, command, checks, umask)
                 tokens |= {word: re.search(pattern, output)[1] for word, pattern in checks.save}
 
-        assert "Version 1" in perform(network, "client", "curl -s http://192.0.2.200:8000/", Checks())
+        assert "Version 1" in perform(network, "client", "curl -s http://192.0.2.200:8000/", Checks(), umask)
