@@ -6,8 +6,7 @@ import statistics
 from collections.abc import Sequence
 from typing import Final
 
-from benchmarks.pauses.faults import CRASH, CRASH_AFTER_PAUSE, SILENCES, TRACE, TRACE_CRASHES, TRACE_PAUSES, Fault, Kind
-from benchmarks.pauses.trials import SLOW_START_S
+from benchmarks.pauses.faults import CRASH, CRASH_AFTER_PAUSE, SILENCES, TRACE, Fault, Kind
 from benchmarks.published.markdown import (
     NOT_MEASURED,
     Results,
@@ -15,8 +14,6 @@ from benchmarks.published.markdown import (
     leases,
     markdown_table,
     median_of,
-    origin,
-    paragraph,
     seconds,
     select,
 )
@@ -59,24 +56,6 @@ def _with_effect(rows: Sequence[Row], unit: str = "") -> str:
 def _total(rows: Sequence[Row], unit: str = "") -> str:
     """Return the outage of the whole trace. An unfinished trace has none, because it would look better."""
     return seconds(sum(row["outage_s"] for row in rows)) + unit if len(rows) == len(TRACE) else NOT_MEASURED
-
-
-def pause_summary(results: Results) -> str:
-    mix = f"{TRACE_PAUSES} pauses and {TRACE_CRASHES} crashes, in total"
-    after_pause = f"Web service: crash soon after all machines paused for {CRASH_AFTER_PAUSE.length_s} s"
-    slow_pause = f"Program that needs {SLOW_START_S} s to start: its node pauses for 2 s"
-    lines = [
-        [label, *(cell(_trials(results, subject, product, fault), " s") for product in PRODUCTS)]
-        for label, cell, subject, fault in (
-            (after_pause, _median, "light-crash", CRASH_AFTER_PAUSE),
-            (f"… {mix}", _total, "light-trace", None),
-            (slow_pause, _with_effect, "silence", Fault(Kind.PAUSE, 2)),
-            ("… its node crashes", _median, "slow-crash", CRASH),
-            (f"… {mix}", _total, "slow-trace", None),
-        )
-    ]
-    note = f"With keepalived, the program already runs on every node. {origin(results)}"
-    return f"{markdown_table(('Outage where machines pause', *PRODUCTS), lines)}\n\n{paragraph(note)}"
 
 
 def pause_conditions(results: Results) -> str:
@@ -159,4 +138,4 @@ def _prediction_cells(crashes: Sequence[Row]) -> list[str]:
     return [seconds(statistics.median(predictions_s)), _median(crashes), largest_error, f"{hits} of {len(crashes)}"]
 
 
-TABLES: Final = (pause_summary, pause_conditions, silent_owner, crashed_owner, previous_release, trace, predictions)
+TABLES: Final = (pause_conditions, silent_owner, crashed_owner, previous_release, trace, predictions)

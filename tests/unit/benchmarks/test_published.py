@@ -117,7 +117,7 @@ def test_a_tree_that_changes_is_not_measured(root, capsys):
 
 
 def test_one_series_is_published_without_changing_the_other(root, tmp_path):
-    (root / "README.md").write_text(PAGE.format("summary") + PAGE.format("pause summary"))
+    (root / "README.md").write_text(PAGE.format("summary") + PAGE.format("crashed owner"))
     calls = {"calls": str(tmp_path / "calls")}
     plan = [[Part(name, 1, fake_parts.crashes, 5, calls)] for name in ("web", "pauses-slow-crash-clussvc")]
 
@@ -125,7 +125,7 @@ def test_one_series_is_published_without_changing_the_other(root, tmp_path):
 
     page = (root / "README.md").read_text()
     assert page.startswith(PAGE.format("summary"))
-    assert "| … its node crashes | 0.50 s | not measured |" in page
+    assert "| Slow program | 0.50 (0.50 to 0.50, n = 5) | not measured |" in page
 
 
 def test_a_fault_that_never_ended_has_no_time_and_no_flaw_is_hidden():
