@@ -172,11 +172,14 @@ def test_agents_that_leave_a_machine_running_are_known() -> None:
     assert not running & {"fence_ipmilan", "fence_apc", "fence_virsh", "fence_vmware_rest", "fence_sbd", "fence_kdump"}
 
 
-def test_examples_of_the_documentation_run(tmp_path: Path) -> None:
+def test_examples_of_the_documentation_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Run every command of the page in order, with the agents that it names."""
     page = Path(__file__).resolve().parents[3] / "docs/how-to/fencing.md"
     lines = [line for line in map(str.strip, page.read_text().splitlines()) if line.startswith("cluster ")]
     assert len(lines) > 8
+    monkeypatch.chdir(tmp_path)
+    for name in ("ipmi-password", "pdu-password"):
+        Path(name).write_text("secret\n")
     access, socket = WithAgents(), str(tmp_path / "admin.sock")
     with AdminServer(access, socket):
         for line in lines:
