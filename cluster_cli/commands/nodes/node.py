@@ -278,8 +278,8 @@ def start(session: Session, node: str | None, **options: str | bool | None) -> S
     remarks = start_local_service(session, switches, restart=bool(running))
     stays_out = options["fix_quorum"] or options["no_quorum_logging"]
     forces_alone = options["force_quorum"] and not remarks
-    needs_other_starts = options["force_quorum"] and remarks and session.waits_by_default
-    if stays_out or needs_other_starts or not (session.waits or forces_alone):
+    needs_more_commands = options["reset_quorum_log"] or (options["force_quorum"] and remarks)
+    if stays_out or (needs_more_commands and session.waits_by_default) or not (session.waits or forces_alone):
         return common.done(" ".join(["The cluster service was started.", *remarks]))
     limit_s = session.bounded_limit_s(START_S)
     session.busy("Waiting for this node to be a member...")
