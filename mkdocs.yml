@@ -190,6 +190,7 @@ nav:
       - plugins/reference.md
   - Internals:
       - internals/glossary.md
+      - internals/formats.md
   - Decisions:
       - decisions/README.md
       - decisions/membership.md

@@ -1,6 +1,6 @@
 """The product's exception type, for external failures and protocol violations.
 
-There are three kinds of errors, and only one is an exception (see docs/architecture.md):
+There are three kinds of errors, and only one is an exception:
 
 * A broken invariant is an ``assert``. It terminates the process, and the other nodes recover.
 * A refusal is a value, a :class:`~clussvc.model.reports.Report`.

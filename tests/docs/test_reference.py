@@ -80,12 +80,19 @@ def test_limits_match_the_program() -> None:
     assert {item: f"{limit:,}" for item, limit in limits.items()} == {item: shown[item] for item in limits}
 
 
-def test_timing_profiles_match_the_program() -> None:
-    rows = table_rows(DOCS / "architecture.md", "profile")
-    assert {
-        name: [each.heartbeat_interval_ms, each.lease_ms, each.release_budget_ms, each.down_after_ms()]
-        for name, each in settings.PROFILES.items()
-    } == {row[0].strip("`"): [int(cell.removesuffix(" ms")) for cell in row[1:5]] for row in rows}
+def shown_duration(duration_ms: int) -> str:
+    return f"{duration_ms} ms" if duration_ms < 1000 else f"{round(duration_ms / 1000, 1):g} s"
+
+
+@pytest.mark.parametrize("name", settings.PROFILES)
+def test_timing_profile_matches_the_program(name: str) -> None:
+    timing = settings.PROFILES[name]
+    rows = table_rows(DOCS / "how-to" / "timing-profiles.md", "profile", "lease")
+    (row,) = [row for row in rows if row[0] == f"`{name}`"]
+    durations_ms = (timing.lease_ms, timing.heartbeat_interval_ms, timing.down_after_ms())
+    assert [shown_duration(duration_ms) for duration_ms in durations_ms] == row[1:4]
+    architecture = " ".join(prose(DOCS / "architecture.md").split())
+    assert f" {timing.release_budget_ms} ms for `{name}`" in architecture
 
 
 def test_architecture_lists_exactly_the_packages() -> None:

@@ -7,8 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.pages import DOCS, PAGES, code_blocks, page_id, prose, tables
+from tests.docs.pages import DOCS, PAGES, code_blocks, page_id, prose, table_rows, tables
 from tests.docs.word_count import hand_written, hand_written_words
+
+FORMATS = DOCS / "internals" / "formats.md"
+RELEASE_PAGES = (DOCS / "releases.md", FORMATS)
 
 CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
@@ -38,8 +41,8 @@ def test_tables_are_rectangular_and_cells_are_short(path: Path) -> None:
                 assert is_short or cell not in hand_written(path), cell
 
 
-@pytest.mark.parametrize("path", [path for path in PAGES if path != DOCS / "releases.md"], ids=page_id)
-def test_only_the_release_page_names_commits(path: Path) -> None:
+@pytest.mark.parametrize("path", [path for path in PAGES if path not in RELEASE_PAGES], ids=page_id)
+def test_only_the_release_pages_name_commits(path: Path) -> None:
     """The published figures name their commit, in a generated part."""
     assert [] == re.findall(r"(?<![\w=./:-])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b", prose(path, generated=False))
 
@@ -48,6 +51,12 @@ def test_only_the_release_page_names_commits(path: Path) -> None:
 def test_page_names_no_private_directory_or_process_id(path: Path) -> None:
     shown = prose(path) + "".join(text for _, text in code_blocks(path))
     assert not re.search(r"/work/|/tmp/(?!clussvc-check-\*)|/home/|/root/(?!alice)|\bpid \d+", shown)
+
+
+def test_every_format_version_names_its_commit() -> None:
+    rows = table_rows(FORMATS, "format", "version", "commit")
+    assert rows
+    assert [] == [row for row in rows if not re.fullmatch(r"`[0-9a-f]{7,}`", row[2])]
 
 
 def test_decisions_are_named_by_subject_and_state_the_decision() -> None:
@@ -67,7 +76,7 @@ def test_glossary_is_sorted_and_has_no_duplicates(path: Path) -> None:
 
 def test_only_the_release_pages_remark_on_functional_levels() -> None:
     """A new cluster has the highest level, so a task page need not mention it."""
-    allowed = {"releases.md", "rolling-upgrade.md", "from-windows.md", "architecture.md"}
+    allowed = {"releases.md", "rolling-upgrade.md", "from-windows.md", "formats.md"}
     pages = [path for path in DOCS.rglob("*.md") if path.name not in allowed]
     assert [] == [page_id(path) for path in pages if re.search(r"(?i)functional\s+level", hand_written(path))]
 
