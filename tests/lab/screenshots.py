@@ -2,6 +2,8 @@
 
 ``script/screenshots`` runs this. It finds the pages by following the console's own links, so new ones are included. It
 also prints accessibility violations and pages that are wider than the window, and then exits with 1.
+
+``script/screenshots --manual docs/images`` takes only the pictures of the manual and the README.
 """
 
 from __future__ import annotations
@@ -24,18 +26,26 @@ SCREENS: Final = {
     "dark": (browser.DESKTOP, "dark"),
 }
 SCENES: Final = ("healthy", "incident", "no-quorum")
+MANUAL_SCREEN: Final = {"width": 1160, "height": 800}
+"""Narrow enough that the text is legible in a column of 900 px."""
+MARGIN_PX: Final = 12
 BEHIND_BUTTONS: Final = {"new": "#new"}
 """Pages to which no link leads."""
 LINKS: Final = "() => [...document.querySelectorAll('a[href^=\"#\"]')].map((each) => each.getAttribute('href'))"
+
+
+def create_application(cluster: Cluster) -> None:
+    """Start the group APP on NODE2."""
+    values = "program=sleep infinity", f"address={NETWORK}.208/{PREFIX}"
+    cluster.command("group", "APP", "/create", "/template:application", *values)
+    cluster.command("group", "APP", "/online:NODE2", "/wait:60")
 
 
 def furnish(cluster: Cluster, *, database: bool, farm: bool) -> None:
     """Form the cluster, and give every page something to show."""
     cluster.form("loopback")
     cluster.create_web_group(failback=False)
-    values = "program=sleep infinity", f"address={NETWORK}.208/{PREFIX}"
-    cluster.command("group", "APP", "/create", "/template:application", *values)
-    cluster.command("group", "APP", "/online:NODE2", "/wait:60")
+    create_application(cluster)
     cluster.command("group", "APP", "/prop", "Description=Order processing", "/reason:CHG-17")
     status_file = f"status_file={cluster.lab.directory}/power"
     cluster.command("fence", "IPMI2", "/create", "/node:NODE2", "/agent:fence_dummy", "/priv", status_file)
@@ -103,6 +113,39 @@ def photograph(page: Any, screen: str, path: Path) -> list[str]:
     return faults
 
 
+def furnish_for_manual(cluster: Cluster) -> None:
+    """Form a cluster with a web server and a replicated database on NODE1, and an application on NODE2."""
+    cluster.form("lan")  # The times that a cluster with a database has by default.
+    cluster.create_web_group(failback=False)
+    create_application(cluster)
+    cluster.command("group", "SQL", "/create", "/template:postgresql-ha", f"address={NETWORK}.201/{PREFIX}")
+    cluster.command("group", "SQL", "/online:NODE1", "/wait:180")
+
+
+def photograph_down_to(page: Any, last: Any, path: Path) -> None:
+    """Save a screenshot that ends below the element ``last``."""
+    page.set_viewport_size(MANUAL_SCREEN)
+    browser.wait_until_loaded(page)
+    box = last.bounding_box()
+    height_px = round(box["y"] + box["height"]) + MARGIN_PX
+    page.screenshot(path=path, clip={"x": 0, "y": 0, "width": MANUAL_SCREEN["width"], "height": height_px})
+
+
+def illustrate_manual(cluster: Cluster, directory: Path) -> None:
+    """Photograph a healthy cluster, and the same cluster after NODE1 has lost power."""
+    furnish_for_manual(cluster)
+    link = cluster.command("/console", on=cluster.lab[3])
+    with browser.browser_of(cluster.lab) as context, browser.console_page(context, link) as page:
+        browser.expect_text(page, re.compile("Replica, in sync.*Replica, in sync"))
+        browser.expect_text(page, "N+1 redundancy")
+        photograph_down_to(page, page.locator(".card", has_text="Placement"), directory / "console.png")
+        cluster.lab[1].crash()
+        browser.expect_text(page, "2 of 3 up")
+        browser.expect_text(page, re.compile("Primary.*Replica, in sync|Replica, in sync.*Primary"))
+        browser.expect_text(page, "groups are online, but NODE1 is down")
+        photograph_down_to(page, page.get_by_text("Explain NODE1").first, directory / "console-failure.png")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="script/screenshots", description=__doc__.partition("\n")[0])
     parser.add_argument("directory", type=Path, help="where the pictures are written")
@@ -111,12 +154,16 @@ def main() -> int:
     parser.add_argument("--scenes", default=",".join(SCENES), help="default: %(default)s")
     parser.add_argument("--database", action="store_true", help="add a replicated PostgreSQL database")
     parser.add_argument("--farm", action="store_true", help="add an NLB cluster")
+    parser.add_argument("--manual", action="store_true", help="take only the pictures for docs/images")
     options = parser.parse_args()
     if {*options.screens.split(",")} - {*SCREENS} or {*options.scenes.split(",")} - {*SCENES}:
         parser.error("unknown screen or scene; --help lists them")
     options.directory.mkdir(parents=True, exist_ok=True)
     faults = []
-    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(directory=Path(name)) as lab:
+    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(directory=Path(name), own_files=options.manual) as lab:
+        if options.manual:
+            illustrate_manual(Cluster(lab), options.directory)
+            return 0
         furnish(cluster := Cluster(lab), database=options.database, farm=options.farm)
         link = cluster.command("/console", on=lab[3])
         with browser.browser_of(lab) as context, browser.console_page(context, link) as page:
