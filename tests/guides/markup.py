@@ -6,8 +6,10 @@ Every ``sh`` block of a guide follows one of these comments, each on a line of i
     <!-- skip: REASON -->                   The lab cannot run the block.
 
 A ``run`` comment that ends in ``$ COMMAND`` has no block. It performs an action that the page describes in prose, such
-as a power failure, or checks a claim of the page. ``<!-- output -->`` marks a block as the output of the previous
-command: each of its lines must be printed, where ``...`` matches any text and the amount of white space is ignored.
+as a power failure, or checks a claim of the page. Two comments mark a block as the output of the previous command:
+
+    <!-- whole output -->       No line may be missing, added or out of order. See :mod:`tests.guides.samples`.
+    <!-- output -->             An excerpt. Each of its lines must be printed, and ``...`` matches any text.
 
 A machine is ``NODE1`` to ``NODE9``, ``DC1``, ``client``, ``router``, or ``host``, where ``script/lab`` works. Every
 command must exit with 0. The options are split like shell words and apply to the last command of the block:
@@ -28,6 +30,8 @@ import shlex
 import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+
+from tests.guides.samples import difference
 
 _ITEM = re.compile(
     r"^ *<!-- (?P<comment>[^\n]*) -->$|^(?P<indent> *)```(?P<language>\w*)\n(?P<body>.*?)^(?P=indent)```$",
@@ -52,6 +56,7 @@ class Checks:
     save: tuple[tuple[str, str], ...] = ()
     wait: bool = False
     member: bool = False
+    whole_output: str | None = None
 
     def problem(self, exit_code: int, output: str) -> str:
         """Describe the first condition that is not met, or return an empty string."""
@@ -63,6 +68,8 @@ class Checks:
         for pattern in self.reject:
             if re.search(pattern, output, re.MULTILINE):
                 return f"the output matches {pattern}"
+        if self.whole_output is not None and (diff := difference(self.whole_output, output)):
+            return f"the output differs from the page:\n{diff}"
         return ""
 
 
@@ -88,10 +95,11 @@ def parse(page: str) -> list[Step]:
             if item["comment"] is None:
                 if item["language"] not in _DATA_LANGUAGES:
                     raise ValueError("a command block needs a 'run' or 'skip' comment")
-            elif item["comment"] == "output":
+            elif item["comment"] in ("output", "whole output"):
                 if not steps or steps[-1].skip_reason:
                     raise ValueError("'output' must follow a command that is run")
-                steps[-1] = _with_output(steps[-1], _block(items, *_DATA_LANGUAGES))
+                add_check = _with_excerpt if item["comment"] == "output" else _with_whole_output
+                steps[-1] = add_check(steps[-1], _block(items, *_DATA_LANGUAGES))
             else:
                 steps.append(_step(line, item["comment"], items))
         except ValueError as error:
@@ -145,7 +153,11 @@ def _checks(options: list[str]) -> Checks:
     return checks
 
 
-def _with_output(step: Step, shown: str) -> Step:
+def _with_whole_output(step: Step, shown: str) -> Step:
+    return replace(step, checks=replace(step.checks, whole_output=shown))
+
+
+def _with_excerpt(step: Step, shown: str) -> Step:
     patterns = (
         r"^\s*" + r"\s+".join(map(re.escape, line.split())).replace(re.escape("..."), ".*") + r"\s*$"
         for line in shown.splitlines()

@@ -5,28 +5,36 @@ from __future__ import annotations
 import pytest
 
 from tests.file_servers.guides import FILE_SERVER_GUIDES
-from tests.guides.catalog import DOCS, GUIDES
+from tests.guides.catalog import DOCS, GUIDES, Guide
 from tests.guides.markup import Checks, MarkupError, parse, split_commands
+from tests.postgresql import test_guides as postgresql
 from tests.sites.guides import SITE_GUIDES
 
 pytestmark = pytest.mark.suite("unit")
 
 NOT_GUIDES = {
+    "getting-started/installation.md",  # tests/systemd/packages/check_quickstart.py
     "operations/ansible.md",
     "how-to/mirrored-disk.md",
     "operations/operations.md",
     "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.
     "operations/rolling-upgrade.md",
+    # tests/postgresql has a module for each of these procedures.
+    "postgresql/adoption.md",
+    "postgresql/pgbouncer.md",
+    "postgresql/standby-cluster.md",
 }
 """Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
 script/test-machines cover."""
 
-ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES
+POSTGRESQL_GUIDES = tuple(value for value in vars(postgresql).values() if isinstance(value, Guide))
+ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES + POSTGRESQL_GUIDES
 each_guide = pytest.mark.parametrize("guide", ALL_GUIDES, ids=lambda guide: guide.path.stem)
 
 
-def test_every_how_to_and_operations_page_is_run():
-    pages = {f"{name}/{path.name}" for name in ("how-to", "operations") for path in (DOCS / name).glob("*.md")}
+def test_every_task_page_is_run():
+    sections = ("getting-started", "how-to", "operations", "postgresql")
+    pages = {f"{name}/{path.name}" for name in sections for path in (DOCS / name).glob("*.md")}
 
     assert pages - NOT_GUIDES <= {guide.page for guide in ALL_GUIDES}
 
@@ -88,6 +96,30 @@ def test_shown_output_must_be_printed():
     assert step.checks.problem(0, "Title\nWEB NODE1   is now Online\n") == ""
     assert step.checks.problem(0, "WEB NODE2 is now Online\n")
     assert step.checks.problem(0, "WEB NODE1 is now Online Pending\n")
+
+
+SAMPLE = "2027-01-02 15:05:25 UTC: NODE1 is down (7s ago)\n  after 811 ms.\n\nWEB  Online\nvotes: 2\n"
+LOSS = "2030-11-12 01:02:03 UTC: NODE1 is down (1.5min ago) after 10021 ms."
+
+
+@pytest.mark.parametrize(
+    ("printed", "matches"),
+    [
+        ([LOSS, "WEB      Online", "votes: 2"], True),
+        ([LOSS, "WEB Online; it has waited 6 s for NODE1 (FailoverDelay)", "votes: 2"], True),
+        ([LOSS, "WEB Online"], False),
+        ([LOSS, "WEB Online", "votes: 2", "Warning: something else"], False),
+        ([LOSS, "votes: 2", "WEB Online"], False),
+        ([LOSS, "WEB Online", "votes: 3"], False),
+        ([LOSS, "WEB Online Pending", "votes: 2"], False),
+        ([LOSS.replace("NODE1", "NODE2"), "WEB Online", "votes: 2"], False),
+        ([], False),
+    ],
+)
+def test_whole_output_may_differ_only_in_timing_and_layout(printed, matches):
+    (step,) = parse(f"<!-- run NODE1 $ x -->\n<!-- whole output -->\n```text\n{SAMPLE}```\n")
+
+    assert (step.checks.problem(0, "\n".join(printed)) == "") == matches
 
 
 def test_continuation_lines_and_here_documents_stay_with_their_command():
