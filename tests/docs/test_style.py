@@ -16,13 +16,14 @@ RELEASE_PAGES = (DOCS / "releases.md", FORMATS)
 CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
 
-WORDS_MAX = 95_000
-"""Of the hand-written manual. Before you raise it, look for something that is said twice."""
+WORDS_MAX = 84_989
+"""Of the hand-written manual: a tenth more than 0.4.0 had. Before you raise it, look for what is said twice."""
 
 SEARCH_TERMS = (
     "high availability", "split brain", "STONITH", "maintenance mode", "rolling upgrade", "troubleshooting", "dry run",
     "disaster recovery", "rollback", "audit", "synchronous replication", "floating IP", "notification", "uninstall",
     "licence", "backoff", "gratuitous ARP", "fail count", "RBAC", "replication lag", "stop timeout",
+    "single point of failure", "virtual IP", "active/passive", "colocation", "anti-affinity", "RPO", "SBD",
 )  # fmt: skip
 
 

@@ -7,7 +7,7 @@ from itertools import takewhile
 
 import pytest
 
-from cluster_cli.lab.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, WaitTimeout, eventually
 from tests.docs.pages import DOCS, code_blocks
 from tests.guides.markup import Checks, parse, split_commands
 from tests.systemd.packages.archive import Archive
@@ -87,7 +87,11 @@ def perform(network, machine, command, checks, umask):
         return checks.problem(exit_code, output)
 
     if checks.wait:
-        eventually(lambda: not problem(), f"{command} has the expected result", timeout_s=120)
+        try:
+            eventually(lambda: not problem(), f"{command} has the expected result", timeout_s=120)
+        except WaitTimeout as timeout:
+            timeout.add_note(f"{problem()}\n{outputs[-1]}")
+            raise
     else:
         assert "" == problem(), f"{command}\n{outputs[-1]}"
     return outputs[-1]
