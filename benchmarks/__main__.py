@@ -1,4 +1,7 @@
-"""``python -m benchmarks`` measures the published figures and writes them into README.md and docs/performance.md."""
+"""``python -m benchmarks`` measures the published figures and writes them into README.md and docs/performance.md.
+
+It compares the products that are installed. ``script/benchmark`` runs it in a root that has the newest ones.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,10 @@ def _parser() -> argparse.ArgumentParser:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--plan", action="store_true", help="only print the parts that remain, and their times")
     mode.add_argument("--quick", action="store_true", help="try one round of each part, and do not write the pages")
-    mode.add_argument("--render", type=Path, metavar="DIRECTORY", help="only write the pages, from these saved results")
+    mode.add_argument("--publish", type=Path, metavar="DIRECTORY", help="only publish the results of an earlier run")
+    mode.add_argument(
+        "--render", action="store_true", help=f"only write the pages and the chart from {results.FIGURES}"
+    )
     return parser
 
 
@@ -57,14 +63,22 @@ def _print_plan(stages: Sequence[Stage]) -> None:
     print(f"About {math.ceil(start_s / 60)} minutes in all. The load average is {os.getloadavg()[0]:.1f}.", flush=True)
 
 
-def _write_pages(root: Path, directory: Path) -> None:
+def _publish(root: Path, directory: Path) -> None:
     saved = results.load(directory)
     if not any(result.rows for result in saved.values()):
         sys.exit(f"{directory} has no results, so the pages were not changed.")
-    pages = {root / page: tables.fill((root / page).read_text(), saved) for page in results.PAGES}
-    for path, text in pages.items():
-        path.write_text(text)
-    print(f"Wrote {' and '.join(results.PAGES)} from {directory}.")
+    results.save_figures(root, saved)
+    _render(root)
+
+
+def _render(root: Path) -> None:
+    if not (root / results.FIGURES).exists():
+        sys.exit(f"{results.FIGURES} does not exist. Run script/benchmark to measure the figures.")
+    files = tables.generated_files(root)
+    for name, text in files.items():
+        (root / name).parent.mkdir(exist_ok=True)
+        (root / name).write_text(text)
+    print(f"Wrote {', '.join(files)} from {results.FIGURES}.")
 
 
 def _measure(run: Run, stages: Sequence[Stage]) -> list[str]:
@@ -74,7 +88,7 @@ def _measure(run: Run, stages: Sequence[Stage]) -> list[str]:
     except RevisionChanged as error:
         sys.exit(f"{error} Restore the tree and run the command again.")
     except KeyboardInterrupt:
-        sys.exit(f"Interrupted. Run the command again to continue, or with --render {run.directory}.")
+        sys.exit(f"Interrupted. Run the command again to continue, or with --publish {run.directory}.")
     saved = results.load(run.directory)
     names = [part.name for stage in stages for part in stage]
     return [name for name in names if saved[name].problem and saved[name].revision]
@@ -85,7 +99,10 @@ def main(words: Sequence[str], root: Path = ROOT, plan: Sequence[Stage] = PLAN) 
     parser = _parser()
     arguments = parser.parse_args(words)
     if arguments.render:
-        _write_pages(root, arguments.render)
+        _render(root)
+        return 0
+    if arguments.publish:
+        _publish(root, arguments.publish)
         return 0
     names = []
     for pattern in arguments.parts:
@@ -109,7 +126,7 @@ def main(words: Sequence[str], root: Path = ROOT, plan: Sequence[Stage] = PLAN) 
         rendered = [tables.render(name, results.load(directory)) for name in tables.RENDERERS]
         print(*filter(None, rendered), sep="\n\n")
     else:
-        _write_pages(root, directory)
+        _publish(root, directory)
     if failed:
         print(f"These parts did not finish: {', '.join(failed)}. Run the command again to repeat them.")
     return int(bool(failed))

@@ -5,6 +5,7 @@ primary and two replicas in the lab, under pgbench and a client that commits a h
 the longest gap between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``), all replicas
 are in sync and a random delay passes. Afterwards every acknowledged number is verified. ``auto`` stands for the default
 settings, which include the template's WAL segments of 4 MB. All other contenders have segments of 16 MB.
+``patroni-sync`` has ``synchronous_mode`` and the default timeouts. The fault ``pause`` pauses the primary's machine.
 
 With ``--archive``, every contender archives WAL with the same pgBackRest configuration, and the archive is checked for
 gaps at the end. The contenders then default to ``lan,patroni-tuned``. Each median outage of clussvc is also printed as
@@ -37,19 +38,21 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from benchmarks.peers.patroni import TUNED, ArchivingPatroni, Patroni
+from benchmarks.pauses.faults import PAUSE
+from benchmarks.peers.patroni import SYNCHRONOUS, TUNED, ArchivingPatroni, Patroni
 from benchmarks.postgresql import RESULTS, table
 from benchmarks.support.lease import await_quiet_lease, lease_ms
 from benchmarks.support.machine import machine
 from benchmarks.support.prediction import predicted_outage
 from benchmarks.support.wal_archive import Archive, temporary_archive
 from clussvc.model.settings import AUTO, AUTO_START_MS
+from cluster_cli.lab import hiccups
 from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad, as_postgres
-from tests.lab.replicated_database import FAULTS, GROUP, MOUNT_POINT, Database
+from tests.lab.replicated_database import FAULTS, GROUP, MOUNT_POINT, SETTLE_TIMEOUT_S, Database
 from tests.releases.released import released
 
-PEERS = {"patroni": {}, "patroni-tuned": TUNED}
+PEERS = {"patroni": {}, "patroni-sync": SYNCHRONOUS, "patroni-tuned": TUNED}
 PATRONI_LOOP_S = 10
 """How often Patroni renews its leader key by default. A crash can come at any phase of that period."""
 RATE_HZ = 200
@@ -82,6 +85,32 @@ def running(contender: str, *, small_disks: bool = False, archive: Archive | Non
         yield database
 
 
+def _pause_primary(database: Database, after_s: float) -> dict[str, Any]:
+    """Pause the primary's machine. The outage is the longest gap until all replicas are in sync again."""
+    primary = database.primary
+    client = database.client()
+    try:
+        client.wait_for(10, since_s=0)
+        time.sleep(after_s)
+        since_s = time.monotonic()
+        with hiccups.paused(database.lab, [primary]):
+            time.sleep(PAUSE.length_s)
+        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_TIMEOUT_S)
+        database.settle()
+        client.wait_for(30, since_s=time.monotonic(), timeout_s=SETTLE_TIMEOUT_S)
+    finally:
+        client.stop()
+    successor = database.primary
+    return {
+        "length_s": PAUSE.length_s,
+        "outage_s": client.outage_s(since_s=since_s),
+        "acknowledged": len(client.acknowledged()),
+        "lost": len(client.lost(successor, MOUNT_POINT)),
+        "from": primary.name,
+        "to": successor.name,
+    }
+
+
 def outages(
     contender: str, faults: list[str], rounds: int, rng: random.Random, *, archiving: bool
 ) -> Iterator[dict[str, Any]]:
@@ -101,7 +130,11 @@ def outages(
                 else:
                     phase_s, found["lease_ms"] = 1, lease_ms(database.cluster)
                     found["predicted"] = predicted_outage(database.primary, GROUP)
-                found |= asdict(database.run_fault(fault, after_s=rng.uniform(0, phase_s)))
+                after_s = rng.uniform(0, phase_s)
+                if fault == PAUSE.kind:
+                    found |= _pause_primary(database, after_s)
+                else:
+                    found |= asdict(database.run_fault(fault, after_s=after_s))
                 print(found, flush=True)
                 yield found
         finally:
@@ -160,7 +193,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="Measure failovers of a replicated database.")
     parser.add_argument("--contenders", type=lambda text: text.split(","))
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--faults", default="crash,move", type=lambda text: text.split(","), help=", ".join(FAULTS))
+    parser.add_argument(
+        "--faults", default="crash,move", type=lambda text: text.split(","), help=", ".join([*FAULTS, PAUSE.kind])
+    )
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--cost", action="store_true")
     kind.add_argument("--archive", action="store_true", help="archive WAL with pgBackRest")

@@ -153,17 +153,14 @@ missing_for_migration() {
     command -v fence_dummy >/dev/null || fence_agent_packages
 }
 
-# For python -m benchmarks: the products that it compares, and their servers.
+# For script/benchmark, in its root: the servers and tools. That script installs the products that it compares.
 missing_for_benchmarks() {
     local each
-    missing_for_postgresql
-    for each in pacemakerd:pacemaker corosync:corosync crm_simulate:pacemaker-cli-utils keepalived:keepalived \
-        corosync-qdevice:corosync-qdevice corosync-qnetd:corosync-qnetd mariadbd:mariadb-server \
-        mariadb-backup:mariadb-backup systemd-nspawn:systemd-container dpkg-scanpackages:dpkg-dev iptables:iptables \
-        tgtd:tgt iscsi-ls:libiscsi-bin; do
+    [[ -d /usr/lib/postgresql ]] || printf '%s\n' postgresql
+    for each in mariadbd:mariadb-server mariadb-backup:mariadb-backup systemd-nspawn:systemd-container dbus-daemon:dbus \
+        dpkg-scanpackages:dpkg-dev iptables:iptables nft:nftables curl:curl tgtd:tgt iscsi-ls:libiscsi-bin; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
-    [[ -d /usr/lib/ocf/resource.d/heartbeat ]] || printf '%s\n' resource-agents
 }
 
 # For script/test-sites: routers, load balancers, and the programs that delay the lab's links.

@@ -13,7 +13,7 @@ from benchmarks.peers.clussvc import GROUP, Clussvc
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
-from benchmarks.peers.patroni import Patroni
+from benchmarks.peers.patroni import SYNCHRONOUS, Patroni
 from benchmarks.support import lease
 from clussvc.model.settings import AUTO
 from cluster_cli.lab.lab import Lab, Node, eventually
@@ -184,5 +184,8 @@ CONTENDERS: Final = {
     "pacemaker": Entry(lambda lab: Web(lab, Pacemaker(lab, None, "10s")), "pacemakerd", watch_s=20),
     "keepalived": Entry(lambda lab: Web(lab, Keepalived(lab, "1")), "keepalived"),
     "clussvc-postgresql": Entry(_clussvc_postgresql, "psql", slow_disks=False),
-    "patroni": Entry(lambda lab: Postgresql(Patroni(lab, {})), "patroni", watch_s=40, limit_s=60, slow_disks=False),
+    "patroni": Entry(lambda lab: Postgresql(Patroni(lab, {})), "patroni", watch_s=40, limit_s=90, slow_disks=False),
+    "patroni-sync": Entry(
+        lambda lab: Postgresql(Patroni(lab, SYNCHRONOUS)), "patroni", watch_s=40, limit_s=90, slow_disks=False
+    ),
 }

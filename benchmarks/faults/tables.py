@@ -18,7 +18,7 @@ def flaws(row: Row) -> list[str]:
     """Return what went wrong in a trial, apart from the length of its outage."""
     checks = {
         "not restored": not row["served"],
-        "two servers": row["twice"],
+        "split brain": row["twice"],
         "commits lost": row.get("lost"),
         "restarted": row["fault"] in STALLS and row["restarted"],
         "changes blocked": row.get("commits", QUORUM) < QUORUM,

@@ -1,1 +1,1 @@
-"""Pauses and crashes with default settings: ``python -m benchmarks 'pauses-*'``. docs/performance.md has the method."""
+"""Pauses and crashes of a web service and of a slow program. docs/performance.md has the method."""

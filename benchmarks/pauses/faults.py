@@ -30,6 +30,7 @@ class Fault:
 
 
 CRASH: Final = Fault(Kind.CRASH)
+PAUSE: Final = Fault(Kind.PAUSE, 2)
 CRASH_AFTER_PAUSE: Final = Fault(Kind.CRASH_AFTER_PAUSE, 3)
 SILENCES: Final = tuple(Fault(kind, length_s) for kind in (Kind.PAUSE, Kind.MUTE, Kind.CUT) for length_s in (0.5, 2, 5))
 
@@ -50,4 +51,10 @@ def _trace() -> tuple[Fault, ...]:
 
 
 TRACE: Final = _trace()
-SEQUENCES: Final = {"silences": SILENCES, "crash": (CRASH,), "crashes": (CRASH, CRASH_AFTER_PAUSE), "trace": TRACE}
+SEQUENCES: Final = {
+    "silences": SILENCES,
+    "crash": (CRASH,),
+    "pause": (PAUSE,),
+    "crash-after-pause": (CRASH_AFTER_PAUSE,),
+    "trace": TRACE,
+}

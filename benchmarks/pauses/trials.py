@@ -19,11 +19,10 @@ from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.support import lease
 from benchmarks.support.prediction import predicted_outage
-from clussvc.model.settings import AUTO
+from clussvc.model.settings import AUTO, AUTO_START_MS
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
 from tests.lab.cluster import Cluster
-from tests.releases.released import released
 
 SLOW_START_S: Final = 20
 TOKEN_S: Final = 3.0
@@ -36,9 +35,8 @@ Pacemaker looks idle meanwhile, and would take an earlier next fault for part of
 Row = dict[str, Any]
 
 
-def _manager(lab: Lab, contender: str, start_s: int) -> Contender:
-    """Return a product with its default timing. ``clussvc@COMMIT`` is an earlier release."""
-    product, _, commit = contender.partition("@")
+def _manager(lab: Lab, product: str, start_s: int) -> Contender:
+    """Return a product with its default timing."""
     if product == "keepalived":
         assert not start_s, "keepalived starts no program, because the server runs on every node"
         return Keepalived(lab, "1")
@@ -47,8 +45,6 @@ def _manager(lab: Lab, contender: str, start_s: int) -> Contender:
         if start_s:
             pacemaker.server = slow_server_command(start_s)
         return pacemaker
-    for node in lab.nodes:
-        node.release = released(commit) if commit else None
     return Clussvc(lab, AUTO, start_s=start_s)
 
 
@@ -61,13 +57,16 @@ class Trials:
         self._rng = rng
         self._cluster = Cluster(lab) if isinstance(manager, Clussvc) else None
         manager.begin()
+        if self._cluster is not None:
+            # A database or a disk anywhere in the cluster would set the same floor.
+            self._cluster.command("/prop", f"MinimumLease={AUTO_START_MS}")
         self._client = Client(lab)
         self._recover()
 
     def skip_quiet_period(self) -> None:
         """Give clussvc the timing that it has after five quiet minutes, and restore its default settings."""
         if self._cluster is not None:
-            lease.await_quiet_lease(self._cluster)
+            lease.await_quiet_lease(self._cluster, shortest_ms=AUTO_START_MS)
             self._cluster.command("/prop", "TimingQuietPeriod", "/usedefault")
 
     def run(self, fault: Fault) -> Row:
@@ -149,12 +148,14 @@ class Trials:
         self._client.wait_served(since_s)
 
 
-def measure(contender: str, sequence: str, start_s: int, rounds: int, rng: random.Random, logs: Path) -> Iterator[Row]:
-    """Yield a row for each fault. Each round starts from a quiet cluster, and its faults follow within seconds."""
+def measure(
+    contender: str, sequences: list[str], start_s: int, rounds: int, rng: random.Random, logs: Path
+) -> Iterator[Row]:
+    """Yield a row for each fault. Each sequence starts from a quiet cluster, and its faults follow within seconds."""
     with new_lab() as lab:
         try:
             trials = Trials(lab, _manager(lab, contender, start_s), rng)
-            for _ in range(rounds):
+            for sequence in sequences * rounds:
                 trials.skip_quiet_period()
                 for fault in SEQUENCES[sequence]:
                     row = trials.run(fault)

@@ -15,8 +15,9 @@ from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, environment, eventua
 from tests.lab.commit_client import PROGRAMS, RULE, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT, SETTLE_TIMEOUT_S, Database
 
-TUNED = {"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "synchronous_mode": True, "primary_start_timeout": 0}
-"""Tuned settings. They are faster than later Patroni releases allow, whose minimum ttl is 20."""
+SYNCHRONOUS = {"synchronous_mode": True}
+TUNED = {**SYNCHRONOUS, "ttl": 20, "loop_wait": 1, "retry_timeout": 3, "primary_start_timeout": 0}
+"""The shortest timeouts that Patroni 4 allows."""
 SETTINGS = f"{MOUNT_POINT}/patroni.yml"
 
 

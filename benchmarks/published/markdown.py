@@ -44,6 +44,12 @@ def leases(rows: Sequence[Row]) -> str:
     return " to ".join(map(str, dict.fromkeys(leases_ms[:1] + leases_ms[-1:])))
 
 
+def with_version(results: Results, product: str) -> str:
+    """Return the name of a product, and every version of it that ran."""
+    versions = {result.versions[product] for result in results.values() if product in result.versions}
+    return f"{product} {' and '.join(sorted(versions))}".strip()
+
+
 def origin(results: Results) -> str:
     """Return a sentence with the date, the commit and the machine."""
     measured = [result for result in results.values() if result.rows]
@@ -60,10 +66,11 @@ def origin(results: Results) -> str:
 def conditions_of(results: Results, plan: Sequence[Stage]) -> str:
     """Return the origin of the figures, the versions, the load, and the parts that did not finish."""
     measured = [result for result in results.values() if result.rows]
-    versions = {"Linux": measured[0].machine["kernel"], "Python": measured[0].machine["python"]}
-    for result in measured:
-        versions |= result.versions
-    sentences = [origin(results), f"Versions: {', '.join(f'{name} {number}' for name, number in versions.items())}."]
+    machine = measured[0].machine
+    products = sorted({product for result in measured for product in result.versions}, key=str.lower)
+    versions = [machine["system"], f"Linux {machine['kernel']}", f"Python {machine['python']}"]
+    versions += [with_version(results, product) for product in products]
+    sentences = [origin(results), f"Versions: {', '.join(versions)}."]
     for alone, words in ((True, "alone"), (False, "side by side")):
         if loads := [result.load for result in measured if result.alone == alone]:
             sentences.append(

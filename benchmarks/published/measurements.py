@@ -45,9 +45,9 @@ def mariadb(rounds: int, contender: str, faults: list[str]) -> Iterator[Row]:
     yield from comparisons.outages(contender, faults, rounds, random.Random(SEED), LOGS)
 
 
-def pauses(rounds: int, contender: str, sequence: str, start_s: int) -> Iterator[Row]:
-    logs = LOGS / f"{contender}-{sequence}-{start_s}"
-    yield from trials.measure(contender, sequence, start_s, rounds, random.Random(SEED), logs)
+def pauses(rounds: int, contender: str, sequences: list[str], start_s: int) -> Iterator[Row]:
+    logs = LOGS / f"{contender}-{sequences[0]}-{start_s}"
+    yield from trials.measure(contender, sequences, start_s, rounds, random.Random(SEED), logs)
 
 
 def partial_faults(rounds: int, contender: str, faults: Sequence[str], coordinates: bool = False) -> Iterator[Row]:

@@ -1,4 +1,4 @@
-"""The tables of the parts ``pauses-*``."""
+"""The tables of pauses and crashes."""
 
 from __future__ import annotations
 
@@ -10,19 +10,22 @@ from benchmarks.pauses.faults import CRASH, CRASH_AFTER_PAUSE, SILENCES, TRACE, 
 from benchmarks.published.markdown import (
     NOT_MEASURED,
     Results,
-    conditions_of,
     leases,
     markdown_table,
     median_of,
     seconds,
     select,
 )
-from benchmarks.published.plan import PAUSE_PLAN, PAUSE_PREFIX, PREVIOUS
 from benchmarks.published.results import Row
 
 PRODUCTS: Final = ("clussvc", "Pacemaker", "keepalived")
 SILENCE_LABELS: Final = {Kind.PAUSE: "Pause", Kind.MUTE: "All packets lost", Kind.CUT: "Link down"}
-SERVICES: Final = {"light-crash": "Web service", "postgresql": "PostgreSQL", "mariadb": "MariaDB"}
+SERVICES: Final = {
+    "light-clussvc": "Web service",
+    "postgresql": "PostgreSQL",
+    "mariadb": "MariaDB",
+    "slow-clussvc": "Slow program",
+}
 TOLERANCE: Final = 0.25
 TOLERANCE_S: Final = 0.3
 
@@ -30,36 +33,31 @@ TOLERANCE_S: Final = 0.3
 def _trials(results: Results, subject: str, product: str, fault: Fault | None = None) -> list[Row]:
     if product == "keepalived":
         subject = subject.replace("slow", "light")  # It starts no server, so one measurement covers both.
-    rows = select(results, f"{PAUSE_PREFIX}{subject}-{product.lower()}")
+    rows = select(results, f"{subject}-{product.lower()}")
     return [row for row in rows if fault in (None, Fault(Kind(row["fault"]), row.get("length_s", 0)))]
 
 
-def _median(rows: Sequence[Row], unit: str = "") -> str:
-    return seconds(median_of(rows)) + unit if rows else NOT_MEASURED
+def _median(rows: Sequence[Row]) -> str:
+    return seconds(median_of(rows)) if rows else NOT_MEASURED
 
 
 def _spread(rows: Sequence[Row]) -> str:
     if not rows:
         return NOT_MEASURED
     outages_s = [row["outage_s"] for row in rows]
-    lost = ", commits lost" if any(row.get("lost") for row in rows) else ""
-    return f"{_median(rows)} ({seconds(min(outages_s))} to {seconds(max(outages_s))}, n = {len(rows)}){lost}"
+    return f"{_median(rows)} ({seconds(min(outages_s))} to {seconds(max(outages_s))}, n = {len(rows)})"
 
 
-def _with_effect(rows: Sequence[Row], unit: str = "") -> str:
+def _with_effect(rows: Sequence[Row]) -> str:
     """Return the outage, and what happened to the server if another process answered afterwards."""
     if any(row["from"] != row["to"] for row in rows):
-        return f"{_median(rows, unit)}, moved"
-    return _median(rows, unit) + ("" if all(row["same_process"] for row in rows) else ", restarted")
+        return f"{_median(rows)}, moved"
+    return _median(rows) + ("" if all(row["same_process"] for row in rows) else ", restarted")
 
 
-def _total(rows: Sequence[Row], unit: str = "") -> str:
+def _total(rows: Sequence[Row]) -> str:
     """Return the outage of the whole trace. An unfinished trace has none, because it would look better."""
-    return seconds(sum(row["outage_s"] for row in rows)) + unit if len(rows) == len(TRACE) else NOT_MEASURED
-
-
-def pause_conditions(results: Results) -> str:
-    return conditions_of(results, PAUSE_PLAN)
+    return seconds(sum(row["outage_s"] for row in rows)) if len(rows) == len(TRACE) else NOT_MEASURED
 
 
 def silent_owner(results: Results) -> str:
@@ -73,25 +71,13 @@ def silent_owner(results: Results) -> str:
 def crashed_owner(results: Results) -> str:
     lines = []
     for label, subject, fault in (
-        ("Slow program", "slow-crash", CRASH),
-        ("Web service", "light-crash", CRASH),
-        (f"… soon after all machines paused for {CRASH_AFTER_PAUSE.length_s} s", "light-crash", CRASH_AFTER_PAUSE),
+        ("Slow program", "slow", CRASH),
+        ("Web service", "light", CRASH),
+        (f"… soon after all machines paused for {CRASH_AFTER_PAUSE.length_s} s", "after-pause", CRASH_AFTER_PAUSE),
     ):
         columns = [_trials(results, subject, product, fault) for product in PRODUCTS]
         lines.append([label, *map(_spread, columns), leases(columns[0])])
     return markdown_table(("Median outage, s", *PRODUCTS, "Lease, ms"), lines)
-
-
-def previous_release(results: Results) -> str:
-    lines = []
-    for subject, label in SERVICES.items():
-        line = [label]
-        for product in ("clussvc", "previous"):
-            rows = _trials(results, subject, product, CRASH)
-            line += [_spread(rows), leases(rows)]
-        lines.append(line)
-    header = ("Median outage, s", "This commit", "Lease, ms", f"Release {PREVIOUS.version}", "Lease, ms")
-    return markdown_table(header, lines)
 
 
 def trace(results: Results) -> str:
@@ -113,8 +99,8 @@ def trace(results: Results) -> str:
 
 def predictions(results: Results) -> str:
     lines = []
-    for subject, label in (SERVICES | {"slow-crash": "Slow program"}).items():
-        lines.append([label, *_prediction_cells(_trials(results, subject, "clussvc", CRASH))])
+    for part, label in SERVICES.items():
+        lines.append([label, *_prediction_cells(select(results, part, fault="crash"))])
     within = f"Within {100 * TOLERANCE:.0f} % or {TOLERANCE_S} s"
     return markdown_table(("Group", "Predicted, median s", "Measured, median s", "Largest error, s", within), lines)
 
@@ -138,4 +124,4 @@ def _prediction_cells(crashes: Sequence[Row]) -> list[str]:
     return [seconds(statistics.median(predictions_s)), _median(crashes), largest_error, f"{hits} of {len(crashes)}"]
 
 
-TABLES: Final = (pause_conditions, silent_owner, crashed_owner, previous_release, trace, predictions)
+TABLES: Final = (silent_owner, crashed_owner, trace, predictions)

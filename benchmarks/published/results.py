@@ -5,12 +5,20 @@ from __future__ import annotations
 import hashlib
 import json
 import subprocess
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
 PAGES: Final = ("README.md", "docs/performance.md")
-"""The pages that get the figures. Changes to them do not make the tree dirty, because they affect no measurement."""
+"""The pages that get the figures."""
+CHART: Final = "docs/images/outages.svg"
+FIGURES: Final = "benchmarks/published/figures.json"
+"""The results from which the pages and the chart were generated."""
+DOCUMENTATION: Final = ("docs", "*.md", "mkdocs.yml", "tests/docs", "tests/guides", "tests/passes.jsonl", FIGURES)
+"""Changes to these paths affect no measurement, so they make no new revision."""
+DIAGNOSTIC_FIELDS: Final = frozenset({"problems", "interruptions", "roles", "version"})
+"""Long fields of rows that no table shows."""
 
 Row = dict[str, Any]
 
@@ -20,6 +28,7 @@ class Revision:
     """The state of a working tree."""
 
     commit: str
+    """The last commit that changed more than documentation."""
     changes: str = ""
     """A digest of the uncommitted changes, or empty for a clean tree."""
 
@@ -33,11 +42,11 @@ def revision_of(root: Path) -> Revision:
     def git(*words: str) -> bytes:
         return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True).stdout
 
-    paths = ("--", ".", *(f":!{page}" for page in PAGES))
+    paths = ("--", ".", *(f":!{path}" for path in DOCUMENTATION))
     changes = git("diff", "--binary", "HEAD", *paths)
     for name in filter(None, git("ls-files", "-z", "--others", "--exclude-standard", *paths).split(b"\0")):
         changes += name + git("hash-object", "--", name.decode())
-    commit = git("rev-parse", "--short=8", "HEAD").decode().strip()
+    commit = git("rev-list", "-1", "HEAD", *paths).decode()[:8]
     return Revision(commit=commit, changes=hashlib.sha256(changes).hexdigest()[:8] if changes else "")
 
 
@@ -68,3 +77,20 @@ def save(directory: Path, name: str, result: Result) -> None:
 def load(directory: Path) -> dict[str, Result]:
     """Return the saved results by the names of their parts."""
     return {path.stem: Result(**json.loads(path.read_text())) for path in sorted(directory.glob("*.json"))}
+
+
+def save_figures(root: Path, results: Mapping[str, Result]) -> None:
+    """Write the results into the repository, with one line for each part."""
+    lines = []
+    for name, result in results.items():
+        rows = [{key: value for key, value in row.items() if key not in DIAGNOSTIC_FIELDS} for row in result.rows]
+        fields = json.dumps(asdict(result) | {"rows": rows}, separators=(",", ":"))
+        lines.append(f"{json.dumps(name)}:{fields}")
+    path = root / FIGURES
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def load_figures(root: Path) -> dict[str, Result]:
+    """Return the results that the repository has, by the names of their parts."""
+    return {name: Result(**fields) for name, fields in json.loads((root / FIGURES).read_text()).items()}

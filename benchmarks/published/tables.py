@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
 from typing import Final
 
 from benchmarks.applications.tables import requests_table
+from benchmarks.faults.subjects import CONTENDERS
 from benchmarks.faults.tables import flaws
+from benchmarks.pauses.faults import PAUSE
+from benchmarks.peers.patroni import TUNED
 from benchmarks.planning.placement import NODES, RESOURCES
 from benchmarks.published import measurements, pause_tables
+from benchmarks.published.chart import description, svg
 from benchmarks.published.markdown import (
     NOT_MEASURED,
     Results,
@@ -17,13 +22,14 @@ from benchmarks.published.markdown import (
     leases,
     markdown_table,
     median_of,
-    origin,
     paragraph,
     seconds,
     select,
 )
-from benchmarks.published.plan import DATABASE_FAULTS, GENERAL_PLAN, PAUSE_PREFIX, ROUNDS, WEB_FAULTS
-from benchmarks.published.results import Row
+from benchmarks.published.plan import PLAN, WEB_FAULTS
+from benchmarks.published.results import CHART, PAGES, Row, load_figures
+from benchmarks.published.summary import summary
+from clussvc.model.settings import AUTO_START_MS
 
 GENERATED: Final = re.compile(r"(<!-- generated: ([^\n]*) -->\n).*?(?=<!-- end -->)", re.DOTALL)
 PARTIAL_PARTS: Final = {
@@ -31,76 +37,53 @@ PARTIAL_PARTS: Final = {
     "Pacemaker": ("partial-pacemaker",),
     "keepalived": ("partial-keepalived",),
     "clussvc, PostgreSQL": ("partial-postgresql",),
-    "Patroni": ("partial-patroni",),
+    "Patroni, synchronous": ("partial-patroni-sync",),
+    "Patroni, asynchronous": ("partial-patroni-async",),
 }
+FLAW_CONDITIONS: Final = {
+    ("Pacemaker", "split brain"): "no fencing",
+    ("keepalived", "split brain"): "no quorum",
+    ("Patroni, synchronous", "split brain"): "no watchdog",
+    ("Patroni, synchronous", "commits lost"): "not strict",
+    ("Patroni, asynchronous", "split brain"): "no watchdog",
+    ("Patroni, asynchronous", "commits lost"): "asynchronous",
+}
+"""The protection that a product lacked in this setup. A cell names it beside the flaw."""
 
 
-def _worst(rows: Sequence[Row], unit: str = "") -> str:
+def _worst(product: str, rows: Sequence[Row]) -> str:
     """Return the longest outage of some trials, and whatever else went wrong in any of them."""
-    notes = list(dict.fromkeys(flaw for row in rows for flaw in flaws(row)))
-    if all(row["served"] for row in rows):
-        notes.insert(0, seconds(max(row["outage_s"] for row in rows)) + unit)
+    notes = []
+    if rows and all(row["served"] for row in rows):
+        notes.append(seconds(max(row["outage_s"] for row in rows)))
+    for flaw in dict.fromkeys(flaw for row in rows for flaw in flaws(row)):
+        condition = FLAW_CONDITIONS.get((product, flaw))
+        notes.append(f"{flaw} ({condition})" if condition else flaw)
     return ", ".join(notes)
 
 
-# --- README.md --------------------------------------------------------------------------------------------------------
+def chart(results: Results) -> str:
+    return paragraph(f"![{description(results)}]({CHART.removeprefix('docs/')})")
 
 
-def summary(results: Results) -> str:
-    """Return the comparison with default settings. An empty cell is a job for which that product was not set up."""
-
-    def median(part: str, fault: str = "crash") -> str:
-        rows = select(results, part, fault=fault)
-        if not rows:
-            return NOT_MEASURED
-        lost = ", commits lost" if any(row.get("lost") for row in rows) else ""
-        return f"{seconds(median_of(rows))} s{lost}" + (f" (n = {len(rows)})" if len(rows) != ROUNDS else "")
-
-    def worst(product: str, faults: Sequence[str]) -> str:
-        rows = select(results, *PARTIAL_PARTS[product])
-        tried = len({row["fault"] for row in rows})
-        return _worst(rows, " s") + (f" (n = {tried})" if tried < len(faults) else "") if rows else NOT_MEASURED
-
-    lines = [
-        ["Web service: node crash", median("web"), median("pacemaker-crash"), median("keepalived-crash")],
-        ["… in a cluster's first five minutes", median("web-new")],
-        ["… with two nodes and a witness", median("witness"), median("pacemaker-qdevice")],
-        [
-            f"Web service: worst of {len(WEB_FAULTS)} partial network faults",
-            *(worst(product, WEB_FAULTS) for product in ("clussvc", "Pacemaker", "keepalived")),
-        ],
-        ["Web service: planned move", *(median(part, "move") for part in ("web", "pacemaker-move", "keepalived-move"))],
-        ["PostgreSQL: failover", median("postgresql"), "", "", median("patroni-crash")],
-        ["PostgreSQL: switchover", median("postgresql", "move"), "", "", median("patroni-move", "move")],
-        [
-            f"PostgreSQL: worst of {len(DATABASE_FAULTS)} partial network faults",
-            *(worst("clussvc, PostgreSQL", DATABASE_FAULTS), "", "", worst("Patroni", DATABASE_FAULTS)),
-        ],
-        ["MariaDB: failover", median("mariadb"), median("mariadb-pacemaker")],
-        ["MariaDB: switchover", median("mariadb", "move")],
-        ["Rolling deployment to three instances", _deployment_summary(results), *["no such feature"] * 3],
-    ]
-    table = markdown_table(("Outage with default settings", "clussvc", "Pacemaker", "keepalived", "Patroni"), lines)
-    note = (
-        f"Times are medians of {ROUNDS} rounds on three nodes, unless stated otherwise. Each partial fault was tried"
-        " once, and twice on clussvc's web service. Except in the second row, clussvc had the timing that it"
-        f" reaches after five quiet minutes. Empty cells were not compared. {origin(results)}"
+def method(_results: Results) -> str:
+    """Return the part of the method that depends on the plan."""
+    lease = (
+        f"A cluster with a database or a disk has a lease of at least {AUTO_START_MS} ms. In the chart and in"
+        f" [Pauses and crashes](#pauses-and-crashes), `MinimumLease={AUTO_START_MS}` gives clussvc that timing without"
+        " a database."
     )
-    return f"{table}\n\n{paragraph(note)}"
-
-
-def _deployment_summary(results: Results) -> str:
-    for good in select(results, "deployment"):
-        requests = f"{sum(good['failed'].values()):,} of {sum(good['sent'].values()):,} requests failed"
-        return f"{requests}; takes {median_of(good['rounds'], 'took_s'):.0f} s (n = {len(good['rounds'])})"
-    return NOT_MEASURED
-
-
-# --- docs/performance.md ----------------------------------------------------------------------------------------------
+    load = (
+        "Every measurement in the chart runs alone. In the partial faults, silences, traces, stalls and crashes after"
+        " a pause, all products run side by side, up to four clusters at a time. The idle node runs beside the stalls."
+        " Four failovers that mostly wait for timeouts also run together: asynchronous and tuned Patroni, and Pacemaker"
+        " with MariaDB or qdevice. The rest runs alone."
+    )
+    return f"{paragraph(lease)}\n\n{paragraph(load)}"
 
 
 def conditions(results: Results) -> str:
-    return conditions_of(results, GENERAL_PLAN)
+    return conditions_of(results, PLAN)
 
 
 def _outage_cells(rows: Sequence[Row]) -> list[object]:
@@ -122,10 +105,10 @@ def _outages(results: Results, lines: Iterable[tuple[str, str, str]], *more: str
 
 def crashes(results: Results) -> str:
     parts = {
+        "clussvc, timing of a cluster with a database †": "light-clussvc",
         "clussvc, defaults, after five quiet minutes": "web",
-        "clussvc, defaults, in the first five minutes": "web-new",
-        "Pacemaker, defaults": "pacemaker-crash",
-        "keepalived, defaults": "keepalived-crash",
+        "Pacemaker, defaults †": "light-pacemaker",
+        "keepalived, defaults †": "light-keepalived",
         "Two nodes: clussvc with a witness, defaults": "witness",
         "Two nodes: clussvc with an iSCSI quorum disk, profile `lan`": "quorum-disk",
         "Two nodes: Pacemaker with qdevice, defaults": "pacemaker-qdevice",
@@ -134,7 +117,8 @@ def crashes(results: Results) -> str:
         "Tuned: Pacemaker, token of 300 ms": "pacemaker-tuned",
         "Tuned: keepalived, `advert_int 0.1`": "keepalived-tuned",
     }
-    return _outages(results, [(label, part, "crash") for label, part in parts.items()])
+    table = _outages(results, [(label, part, "crash") for label, part in parts.items()])
+    return f"{table}\n\n† Measured with the client of [Pauses and crashes](#pauses-and-crashes)."
 
 
 def moves(results: Results) -> str:
@@ -143,29 +127,21 @@ def moves(results: Results) -> str:
 
 
 def databases(results: Results) -> str:
+    pause = f"PostgreSQL, primary pauses for {PAUSE.length_s} s"
     lines = [
         ("PostgreSQL failover: clussvc, defaults", "postgresql", "crash"),
-        ("PostgreSQL failover: Patroni, defaults", "patroni-crash", "crash"),
-        ("PostgreSQL failover: Patroni, tuned", "patroni-tuned", "crash"),
+        ("PostgreSQL failover: Patroni, synchronous", "patroni-sync", "crash"),
+        ("PostgreSQL failover: Patroni, asynchronous", "patroni-async", "crash"),
+        (f"PostgreSQL failover: Patroni, synchronous, shortest `ttl` ({TUNED['ttl']} s)", "patroni-tuned", "crash"),
         ("PostgreSQL switchover: clussvc, defaults", "postgresql", "move"),
-        ("PostgreSQL switchover: Patroni, defaults", "patroni-move", "move"),
+        ("PostgreSQL switchover: Patroni, synchronous", "patroni-sync", "move"),
+        (f"{pause}: clussvc, defaults", "postgresql", "pause"),
+        (f"{pause}: Patroni, synchronous", "patroni-sync", "pause"),
         ("MariaDB failover: clussvc, defaults", "mariadb", "crash"),
-        ("MariaDB failover: Pacemaker, defaults", "mariadb-pacemaker", "crash"),
+        ("MariaDB failover: Pacemaker, no fencing", "mariadb-pacemaker", "crash"),
         ("MariaDB switchover: clussvc, defaults", "mariadb", "move"),
     ]
     return _outages(results, lines, "Commits lost")
-
-
-def crash_ratios(results: Results) -> str:
-    """Return the crash outages of other configurations, divided by that of the web service on three nodes."""
-    best = select(results, "web", fault="crash")
-    lines = []
-    for label, part in (("Two nodes with a witness", "witness"), ("PostgreSQL", "postgresql"), ("MariaDB", "mariadb")):
-        rows = select(results, part, fault="crash")
-        lines.append([label, f"{median_of(rows) / median_of(best):.2f}" if rows and best else NOT_MEASURED])
-    return markdown_table(
-        ("Node crash, clussvc with defaults", "Median relative to the web service on three nodes"), lines
-    )
 
 
 def partial_faults(results: Results) -> str:
@@ -173,10 +149,12 @@ def partial_faults(results: Results) -> str:
     lines = []
     for fault in WEB_FAULTS:
         trials = [[row for row in rows if row["fault"] == fault] for rows in columns]
-        lines.append([f"`{fault}`", *(_worst(rows) if rows else "" for rows in trials)])
+        lines.append([f"`{fault}`", *map(_worst, PARTIAL_PARTS, trials)])
     lines.append(["n, all faults", *(len(rows) or NOT_MEASURED for rows in columns)])
     lines.append(["Lease, ms", *map(leases, columns)])
-    return markdown_table(("Worst outage, s", *PARTIAL_PARTS), lines)
+    table = markdown_table(("Worst outage, s", *PARTIAL_PARTS), lines)
+    limits = f"{CONTENDERS['clussvc'].limit_s:g} s (Patroni: {CONTENDERS['patroni'].limit_s:g} s)"
+    return f"{table}\n\n*Not restored* means that the service was still down or unstable after {limits}."
 
 
 def stalls(results: Results) -> str:
@@ -277,7 +255,7 @@ def planner(results: Results) -> str:
 RENDERERS: Final[dict[str, Callable[[Results], str]]] = {
     renderer.__name__.replace("_", " "): renderer
     for renderer in (
-        *(summary, conditions, crashes, moves, databases, crash_ratios, partial_faults, stalls, deployments),
+        *(summary, chart, conditions, method, crashes, moves, databases, partial_faults, stalls, deployments),
         *(lost_host, updates, idle_node, many_resources, planner),
         *pause_tables.TABLES,
     )
@@ -285,18 +263,22 @@ RENDERERS: Final[dict[str, Callable[[Results], str]]] = {
 
 
 def render(name: str, results: Results) -> str:
-    """Return the content of a generated part, or an empty string if nothing of its series was measured."""
-    renderer = RENDERERS[name]
-    of_pauses = renderer in pause_tables.TABLES
-    series = {part: result for part, result in results.items() if part.startswith(PAUSE_PREFIX) == of_pauses}
-    return renderer(series) if any(result.rows for result in series.values()) else ""
+    """Return the content of a generated part, or an empty string if nothing was measured."""
+    return RENDERERS[name](results) if any(result.rows for result in results.values()) else ""
 
 
 def fill(page: str, results: Results) -> str:
-    """Return a page with all figures of each measured series replaced, so that a series never mixes two runs."""
+    """Return a page with all figures replaced, so that they never mix two runs."""
 
     def replacement(match: re.Match[str]) -> str:
         content = render(match[2], results) if match[2] in RENDERERS else ""
         return f"{match[1]}\n{content}\n\n" if content else match[0]
 
     return GENERATED.sub(replacement, page)
+
+
+def generated_files(root: Path) -> dict[str, str]:
+    """Return the contents that the pages and the chart of a checkout should have, by their paths."""
+    results = load_figures(root)
+    pages = {page: fill((root / page).read_text(), results) for page in PAGES}
+    return pages | {CHART: svg(results)}

@@ -20,8 +20,8 @@ def test_a_late_restart_counts_and_an_earlier_fault_does_not():
 
 def test_an_unfinished_trace_has_no_total():
     results = {
-        "pauses-light-trace-clussvc": Result(rows=[CRASH] * 9),
-        "pauses-light-trace-pacemaker": Result(rows=[CRASH] * 10),
+        "light-trace-clussvc": Result(rows=[CRASH] * 9),
+        "light-trace-pacemaker": Result(rows=[CRASH] * 10),
     }
 
     assert "| **Total** | not measured | 20.0 |" in pause_tables.trace(results)
@@ -30,6 +30,6 @@ def test_an_unfinished_trace_has_no_total():
 def test_a_wrong_or_missing_prediction_is_a_miss():
     rows = [CRASH | {"predicted": predicted} for predicted in ({"total_ms": 2400}, {"total_ms": 1400}, None)]
 
-    table = pause_tables.predictions({"pauses-mariadb-clussvc": Result(rows=rows)})
+    table = pause_tables.predictions({"mariadb": Result(rows=rows)})
 
     assert "| MariaDB | 1.90 | 2.00 | -0.60 | 1 of 3 |" in table
