@@ -74,11 +74,10 @@ def mount_private_directories(node: Node, directories: tuple[str, ...]) -> None:
     """Mount private directories over fixed paths on a machine. Their contents survive a crash."""
     node.run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")
     for directory in directories:
-        if not Path(directory).is_dir():
-            continue
         mine = node.directory / "disk" / directory.strip("/").replace("/", "-")
         mine.mkdir(parents=True, exist_ok=True)
-        node.run("mount", "--bind", str(mine), directory)
+        # Newer packages leave it to their systemd units to create the directories.
+        node.run("mount", "-o", "bind,X-mount.mkdir", str(mine), directory)
 
 
 def processes_named(node: Node, *names: str) -> list[int]:

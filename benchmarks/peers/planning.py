@@ -34,15 +34,19 @@ OPERATION: Final = (
     ' crm-debug-origin="x" crm_feature_set="3.16.1" transition-key="{call}:1:{expected}:{zero}"'
     ' transition-magic="0:{expected};{call}:1:{expected}:{zero}" call-id="{call}" rc-code="{expected}" op-status="0"'
     ' interval="{interval}" last-rc-change="1700000000" exec-time="9" queue-time="0"'
-    ' op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>'
+    ' op-digest="{digest}"/>'
 )
+DIGEST: Final = "f2317cad3d54cec5d7d7aa7d0bf35cf8"
+RECURRING_DIGEST: Final = "4811cef7f7f94e3a35a70be7916cb2fd"
+"""It also covers the timeout. With any other digest, Pacemaker would schedule every monitor again."""
 ZERO: Final = "00000000-0000-0000-0000-000000000000"
 
 
 def operation(number: int, kind: str, name: str, *, expected: int, call: int, interval: int = 0) -> str:
     """Return one entry of a resource's operation history."""
+    digest = RECURRING_DIGEST if interval else DIGEST
     return OPERATION.format(
-        number=number, id=kind, name=name, expected=expected, call=call, interval=interval, zero=ZERO
+        number=number, id=kind, name=name, expected=expected, call=call, interval=interval, zero=ZERO, digest=digest
     )
 
 
