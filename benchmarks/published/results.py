@@ -12,7 +12,8 @@ from typing import Any, Final
 
 PAGES: Final = ("README.md", "docs/performance.md")
 """The pages that get the figures."""
-CHART: Final = "docs/images/outages.svg"
+CHART_LINK: Final = "images/outages.svg"
+CHART: Final = f"docs/{CHART_LINK}"
 FIGURES: Final = "benchmarks/published/figures.json"
 """The results from which the pages and the chart were generated."""
 DOCUMENTATION: Final = ("docs", "*.md", "mkdocs.yml", "tests/docs", "tests/guides", "tests/passes.jsonl", FIGURES)

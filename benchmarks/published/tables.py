@@ -27,7 +27,7 @@ from benchmarks.published.markdown import (
     select,
 )
 from benchmarks.published.plan import PLAN, WEB_FAULTS
-from benchmarks.published.results import CHART, PAGES, Row, load_figures
+from benchmarks.published.results import CHART, CHART_LINK, PAGES, Row, load_figures
 from benchmarks.published.summary import summary
 from clussvc.model.settings import AUTO_START_MS
 
@@ -63,7 +63,7 @@ def _worst(product: str, rows: Sequence[Row]) -> str:
 
 
 def chart(results: Results) -> str:
-    return paragraph(f"![{description(results)}]({CHART.removeprefix('docs/')})")
+    return paragraph(f"![{description(results)}]({CHART_LINK})")
 
 
 def method(_results: Results) -> str:

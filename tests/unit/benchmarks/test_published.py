@@ -61,7 +61,7 @@ def test_a_run_continues_after_a_change_of_documentation_and_starts_anew_after_o
     assert 0 == main([], root, plan)
     assert "| PostgreSQL: node crashes | 0.50 s | not measured |" in (root / "README.md").read_text()
     assert "(needs no-such-program)" in " ".join((root / "docs/performance.md").read_text().split())
-    (root / "docs/other.md").write_text("new")
+    (root / "docs/index.md").write_text("new")
     commit(root)
     assert 0 == main([], root, plan)
     assert "x" == calls.read_text()
