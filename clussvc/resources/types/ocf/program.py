@@ -18,8 +18,8 @@ from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reaso
 from clussvc.resources.sdk.run_command import run_command
 from clussvc.resources.types.ocf.metadata import TIMEOUT_MS, Metadata, parse_metadata
 
-METADATA_TIMEOUT_MS: Final = 5_000
-"""Timeout for the ``meta-data`` action."""
+METADATA_TIMEOUT_MS: Final = TIMEOUT_MS
+"""Timeout for the ``meta-data`` action. Agents run many programs even for that, and a timeout fails the start."""
 STATE_DIRECTORY: Final = GuardedPath("/run/resource-agents")
 _REASON: Final = "ocf-exit-reason:"
 
