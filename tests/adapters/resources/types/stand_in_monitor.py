@@ -10,7 +10,7 @@ from clussvc.resources.types.postgresql import shared_disk
 from clussvc.service.monitor_main import main
 
 SERVER_TYPES = {name for name in BUILT_IN if issubclass(built_in_type(name), ServerType)} - {"Container"}
-TYPES = sorted({*SERVER_TYPES, "Generic Application", "NFS Share", "PostgreSQL", "Scheduled Task"})
+TYPES = sorted({*SERVER_TYPES, "Generic Application", "NFS Share", "PostgreSQL"})
 
 
 def start(self):

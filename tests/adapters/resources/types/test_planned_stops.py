@@ -26,7 +26,12 @@ from tests.adapters.resources.types.ocf.test_ocf_agent import agent, driven, met
 pytestmark = pytest.mark.suite("adapters")
 
 SCRIPTS = {path.name: path for path in (Path(__file__).parents[4] / "resource_scripts").glob("[!_]*.py")}
-OWN_TIMEOUT = {"Container": "StopTimeout", "Notify Command": "_timeout_ms", "OCF Agent": "run_long_action"}
+OWN_TIMEOUT = {
+    "Container": "StopTimeout",
+    "Notify Command": "_timeout_ms",
+    "OCF Agent": "run_long_action",
+    "Scheduled Task": "_stop_timeout_ms",  # test_scheduled_task.py stops real runs.
+}
 DELEGATES = {
     "PostgreSQL Copy": "shut_down",
     "PostgreSQL Leader": "_shut_down",

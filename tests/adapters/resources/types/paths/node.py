@@ -55,6 +55,7 @@ class Node:
         self.driver = Driver(directory / "run/monitor", command=command, hang_ms=MARGIN_S * 1000, wait_s=MARGIN_S)
         self.driver.start()
         self._calls = (directory / "calls").open()
+        self._partial_line = ""
         self._opened = {}
         self._states = {}
         self._epoch = 0
@@ -143,7 +144,9 @@ class Node:
         return all(self._is(name, state) for name in self._states)
 
     def _new_calls(self, since_s):
-        lines = [line.split() for line in self._calls.readlines()]
+        # The monitor may be in the middle of a write.
+        *complete, self._partial_line = (self._partial_line + self._calls.read()).split("\n")
+        lines = [line.split() for line in complete]
         return [(call, name) for began_s, call, name in lines if float(began_s) > since_s]
 
     def _wait(self, is_complete, step):

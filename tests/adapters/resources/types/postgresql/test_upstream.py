@@ -141,7 +141,9 @@ def test_a_query_fails_when_the_address_of_the_primary_moves_before_the_answer(n
         done = subprocess.run(argv, user="postgres", cwd="/", capture_output=True, text=True, timeout=60, check=False)
         return SimpleNamespace(status=done.returncode, output=done.stderr)
 
-    resource = SimpleNamespace(run=run, node_name="NODE2", properties={"LeaderAddress": "127.0.0.1"})
+    resource = SimpleNamespace(
+        run=run, node_name="NODE2", primary_address="", properties={"LeaderAddress": "127.0.0.1"}
+    )
     with socket.create_server(("127.0.0.1", 0)) as listener:
         threading.Thread(target=forward_until_the_first_query, args=(listener, node.home.port), daemon=True).start()
         upstream = Upstream(resource, replace(node.home, port=listener.getsockname()[1]), lambda: Path(PROGRAMS))
