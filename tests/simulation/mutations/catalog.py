@@ -101,9 +101,6 @@ from tests.simulation.world import World
 
 SCRIPTED_KINDS.update(targeted_plans.KINDS | raft_plans.KINDS)
 
-CPU_S_MAX = 60.0
-"""The processor time after which no further seed is tried and the mutation counts as not caught."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Detection:
@@ -954,10 +951,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="proposal not retried",
         breaks="recovery",
         description="A lost proposal is never proposed again.",
-        caught_as=frozenset({"liveness"}),
+        caught_as=frozenset({"liveness", "true status"}),  # A lost report leaves a wrong status first.
         broken=broken_by((ProposalTracker, "failed", _propose_once), (proposals, "PROPOSAL_TIMEOUT_MS", 10_000_000)),
-        scenario=ordinary(),
-        seeds_max=100,
+        scenario=focused({"late proposals": 1.0, **_WORK}),
+        seeds_max=30,
     ),
     Mutation(
         name="termination not retried",
@@ -1017,6 +1014,4 @@ def detect(name: str, *, first: int = 1) -> Detection:
             return Detection(
                 name=name, seed=seed, rule=result.rule, description=result.what.splitlines()[0], cpu_s=passed_s
             )
-        if time.process_time() - begin_s > CPU_S_MAX:
-            break
     return Detection(name=name, seed=0, rule="", description="", cpu_s=time.process_time() - begin_s)
