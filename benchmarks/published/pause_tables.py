@@ -111,7 +111,7 @@ def _prediction_cells(crashes: Sequence[Row]) -> list[str]:
     errors_s = []
     hits = 0
     for crash in crashes:
-        if not crash["predicted"]:
+        if not crash.get("predicted"):
             continue
         predicted_s = crash["predicted"]["total_ms"] / 1000
         error_s = predicted_s - crash["outage_s"]
