@@ -18,7 +18,7 @@ from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.ocf import crm_shims, program
 from clussvc.resources.types.ocf.ocf_agent import OcfAgent
-from tests.adapters.resources.conftest import Driver, alive, read_pid, spec, wait_until
+from tests.adapters.resources.conftest import WAIT_S, Driver, alive, read_pid, spec, wait_until
 from tests.adapters.resources.types.network.test_ip_address import VIP, cabled
 
 AGENTS = Path("/usr/lib/ocf/resource.d/heartbeat")
@@ -78,7 +78,7 @@ def agent(tmp_path, monkeypatch):
 @pytest.fixture
 def driven(agent, tmp_path):
     """Provide a monitor that was started after OCF_ROOT was set."""
-    made = Driver(tmp_path / "run").start()
+    made = Driver(tmp_path / "run", wait_s=WAIT_S + program.METADATA_TIMEOUT_MS / 1000).start()
     yield made
     made.finish()
 
@@ -295,7 +295,7 @@ def test_invalid_metadata_are_refused(driven: Driver, agent, monkeypatch, told, 
     values = agent(told, **pieces)
 
     assert words in "; ".join(call_check(TYPE, values))
-    report = driven.online(spec("a", "OCF Agent", **values))
+    report = driven.online(spec("a", "OCF Agent", pending_timeout_ms=60_000, **values))
     assert ResourceState.FAILED is report.state
     assert words in report.detail
 
