@@ -351,7 +351,7 @@ class SyncStandbyManager(SyncSetKeeper):
     def _prepare_slots(self, replicas: Names) -> None:
         """Create the replicas' slots. From the next reload on, subscribers get only what these replicas have."""
         for name in replicas:
-            self.query(create_slot_sql(name))
+            create_slot(self.query, name)
         slots = self._slots_for(replicas)
         if slots != self._standby_slots:
             self._standby_slots = None
@@ -387,6 +387,17 @@ class SyncStandbyManager(SyncSetKeeper):
             return False
         wanted = priorities_in(setting)
         return all(wanted.get(name, 0) == int(priority or 0) for name, priority in self.query(PRIORITIES))
+
+
+def create_slot(query: Callable[[str], object], node: str) -> None:
+    """Create a node's replication slot in the local server, unless it exists."""
+    try:
+        query(create_slot_sql(node))
+    except ClusterError as error:
+        if error.code != "query-failed":
+            raise
+        # The replica also creates its slot, and may have done so between the statement's check and its creation.
+        query(create_slot_sql(node))
 
 
 def create_slot_sql(node: str) -> str:
