@@ -2,7 +2,7 @@
 
     Folder      the data directory
     ConfigFile  further settings; those in /etc/mysql belong to the machine, and are not read
-                (the character set is utf8mb4 unless this file sets one)
+                (unless this file sets them, the character set is utf8mb4 and tmpdir is Folder)
     Initialize  1: create a database in an empty directory at the next online; it then becomes 0
 
 A relative path is resolved against the disk on which the resource depends.
@@ -109,6 +109,9 @@ def online(resource: Any) -> None:
     options = resource.run(["mariadbd", own, "--print-defaults"], user=resource.User).output
     if not re.search(r"--(loose.)?(character.set|collation).server", options):
         settings.append("--character-set-server=utf8mb4")
+    # A starting server deletes all temporary tables in its tmpdir, which can crash another server that shares it.
+    if not re.search(r"--(loose.)?tmpdir", options) and ":" not in str(folder):  # A colon separates directories.
+        settings.append(f"--tmpdir={folder}")
     if int(resource.Initialize):
         if not any(folder.iterdir()):
             made = resource.run(

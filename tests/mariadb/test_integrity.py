@@ -334,3 +334,15 @@ def test_an_expiring_certificate_is_reported_until_the_server_has_loaded_its_suc
     client = ["openssl", "s_client", "-starttls", "mysql", "-connect", f"127.0.0.1:{primary.layout.port}"]
     assert "days-90" in subprocess.run(client, input="", capture_output=True, text=True, check=False).stdout
     assert position == primary.sql("SELECT @@gtid_binlog_pos")
+
+
+def test_the_start_of_another_server_keeps_the_temporary_tables(primary, empty):
+    """A server crashes if the files of a temporary table vanish just after their creation."""
+    ((directory,),) = primary.sql("SELECT @@tmpdir")
+    with primary.connect() as connection:
+        connection.query("CREATE TEMPORARY TABLE shop.scratch (n INT) ENGINE=Aria")
+        files = set(Path(directory).glob("#sql*"))
+        assert files
+
+        with started(empty, "second"):
+            assert files == set(Path(directory).glob("#sql*"))

@@ -125,9 +125,12 @@ def test_mariadb(site):
     site.online(server)
     assert site.run(*client, "select c, @@bind_address from d.t").split() == ["kept", FIRST]
     assert site.run(*client, "select @@character_set_server") == "utf8mb4"
+    assert site.run(*client, "select @@tmpdir") == str(site.disk / "mariadb")
     site.offline(server)
-    site.online(script(site, "mariadb", "[mysqld]\ninnodb_log_file_size=8M\ncharacter_set_server=latin2\n"))
+    chosen = f"character_set_server=latin2\ntmpdir={site.disk}/mariadb/d"
+    site.online(script(site, "mariadb", f"[mysqld]\ninnodb_log_file_size=8M\n{chosen}\n"))
     assert site.run(*client, "select @@character_set_server") == "latin2"
+    assert site.run(*client, "select @@tmpdir") == str(site.disk / "mariadb/d")
 
 
 @needs(mosquitto="mosquitto mosquitto-clients")
