@@ -49,7 +49,7 @@ def console_page(context: Any, link: str) -> Iterator[Any]:
         except Exception as error:
             error.add_note(f"Script errors: {errors}\nThe page showed:\n{page.locator('body').inner_text()[:4_000]}")
             raise
-    assert errors == []
+    assert not errors, f"Script errors: {errors}"
 
 
 def press(page: Any, name: str, role: str = "button") -> None:

@@ -83,6 +83,29 @@ def test_a_new_tab_is_signed_in_until_the_user_signs_out(context, console, page)
         expect_text(second, "Your session has ended", "dialog.sign-in")
 
 
+SIGN_IN_FOR_A_MOMENT = """async () => {
+  const { forgetSession, session, sessionStarted, startSession } = await import("./core/session.js");
+  const granted = session();
+  const errors = [];
+  addEventListener("error", (event) => errors.push(event.message));
+  forgetSession();
+  dispatchEvent(new CustomEvent("session-ended", { detail: {} }));
+  const closed = new Promise((resolve) => document.querySelector("dialog.sign-in").addEventListener("close", resolve));
+  startSession(granted);
+  await sessionStarted();
+  forgetSession();
+  await closed;
+  return errors;
+}"""
+
+
+def test_a_session_may_end_while_the_sign_in_dialog_closes(page):
+    """Another tab can hand over a session that has just ended."""
+    expect_text(page, "APP")
+
+    assert [] == page.evaluate(SIGN_IN_FOR_A_MOMENT)
+
+
 def test_a_tab_is_selected_by_keyboard_and_survives_a_reload(page):
     browser.press(page, "APP", "link")
     page.get_by_role("tab", name="Overview").press("ArrowLeft")

@@ -89,6 +89,7 @@ async function showSignIn({ error, passwords }) {
   document.body.append(shown);
   shown.showModal();
   await sessionStarted();
+  shown.onclose = null; // The event comes later, when this session may have ended too.
   shown.close();
   shown.remove();
   shown = null;

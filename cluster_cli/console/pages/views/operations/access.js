@@ -32,7 +32,7 @@ const ROLES = {
 const EXPIRY_WARNING_MS = 60 * 86_400_000;
 
 const ownWarning = (name) =>
-  name.toLowerCase() === session().who.toLowerCase() ? " You are signed in under this name." : "";
+  name.toLowerCase() === session()?.who.toLowerCase() ? " You are signed in under this name." : "";
 
 function explainUse(name, cluster) {
   showDialog(`How ${name} signs in`, () => [
