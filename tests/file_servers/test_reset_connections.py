@@ -138,9 +138,19 @@ def test_the_reset_waits_for_the_server_and_survives_a_second_crash(cluster, con
     assert clients.resets()
 
 
-def test_a_rebooted_owner_gets_its_own_connections_back(cluster, connect):
+@pytest.fixture
+def sole_owner(cluster):
+    """Keep the group from failing over. A FailoverDelay would not, because a reboot ends the wait."""
+    others = cluster.lab.nodes[1:]
+    for node in others:
+        cluster.command("res", SERVER, f"/removeowner:{node.name}")
+    yield
+    for node in others:
+        cluster.command("res", SERVER, f"/addowner:{node.name}")
+
+
+def test_a_rebooted_owner_gets_its_own_connections_back(cluster, connect, sole_owner):
     lab = cluster.lab
-    cluster.command("group", "WEB", "/prop", "FailoverDelay=120")
     clients = connect(lab.near, IPV4, "IP")
     crash(cluster, lab[1])
     lab[1].boot()
