@@ -106,6 +106,25 @@ def test_a_session_may_end_while_the_sign_in_dialog_closes(page):
     assert [] == page.evaluate(SIGN_IN_FOR_A_MOMENT)
 
 
+NAVIGATE_WITHOUT_A_SESSION = """async () => {
+  const { forgetSession, session, startSession } = await import("./core/session.js");
+  const granted = session();
+  forgetSession();
+  location.hash = "#access";
+  await new Promise((resolve) => addEventListener("hashchange", resolve));
+  startSession(granted);
+}"""
+
+
+def test_a_page_that_is_chosen_without_a_session_opens_after_signing_in(page):
+    """The browser's Back button works behind the sign-in dialog."""
+    expect_text(page, "APP")
+
+    page.evaluate(NAVIGATE_WITHOUT_A_SESSION)
+
+    expect_text(page, "You are signed in as ann")
+
+
 def test_a_tab_is_selected_by_keyboard_and_survives_a_reload(page):
     browser.press(page, "APP", "link")
     page.get_by_role("tab", name="Overview").press("ArrowLeft")
