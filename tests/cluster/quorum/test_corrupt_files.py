@@ -11,7 +11,7 @@ import pysyncobj.pickle as library_pickle
 
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity
-from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.setup.node_config import read_node_config
@@ -149,13 +149,18 @@ def make_snapshot(node: Node) -> None:
     journal = Journal(directory / JOURNAL_NAME, identity, DiskStorage(), create=False)
     entries = journal[:]
     members = set(journal.identity.members)
+    state = ReplicatedState(lambda event: None)
+    applied = replayed_index = 0
+    path = directory / SNAPSHOT_NAME
+    if path.exists():  # Tests share the cluster, so the journal may have been compacted.
+        earlier = decode_snapshot(path.read_bytes(), cluster_id=file.cluster_id, source=path)
+        state.restore(earlier.applied, earlier.image)
+        members, applied, replayed_index = set(earlier.members), earlier.applied, earlier.index
     for change in journal.changes:
         (members.add if change.adding else members.discard)(change.node_id)
     journal.close()
-    state = ReplicatedState(lambda event: None)
-    applied = 0
-    for command, _, _ in entries:
-        if command[:1] == b"\x00":
+    for command, index, _ in entries:
+        if index > replayed_index and command[:1] == b"\x00":
             applied += 1
             state.apply(applied, library_pickle.loads(command[1:])[1][0].encode("latin-1"))
     assert not state.malformed
@@ -167,7 +172,7 @@ def make_snapshot(node: Node) -> None:
         applied=applied,
         image=state.snapshot(),
     )
-    (directory / SNAPSHOT_NAME).write_bytes(encode_snapshot(snapshot))
+    path.write_bytes(encode_snapshot(snapshot))
 
 
 def test_a_node_with_a_damaged_snapshot_refuses_to_start(cluster: Cluster) -> None:
