@@ -67,4 +67,7 @@ def formed(pair: Pair) -> Iterator[Pair]:
         wait_nodes_up(first, 2)
         first.check(f"cluster quorum set-witness witness://{HOST} --credential-file -", stdin=credential)
         wait_witness_open(first)
+        # Under emulation, the process that checks a change can need more than its 10 s just to start.
+        allowed = run_cli(first.admin_socket, ["/priv", "AllowCheckTimeouts=1"])
+        assert allowed.returncode == 0, allowed.stderr
         yield pair

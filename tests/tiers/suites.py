@@ -126,7 +126,7 @@ SUITES = (
         "watchdogs, sysrq and pauses on two emulated machines",
         12,
         script=("script/test-machines",),
-        script_defaults=("tests/machines/test_self_fencing.py",),
+        script_defaults=("--exitfirst", "tests/machines/test_self_fencing.py"),  # The tests build on each other.
     ),
     _scripted("hosts", "the .deb on two emulated Debian 13 machines with SELinux", 45),
     _scripted("pythons", "unit tests and a failover on Python 3.11 to 3.14", 21, records_tests=False),

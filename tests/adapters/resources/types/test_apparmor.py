@@ -169,7 +169,8 @@ def test_samba_under_profiles_that_debian_only_logs_but_suse_enforces(site, run_
     client = ("smbclient", "--timeout=120", "-U", "root%word")
     site.run(*client, f"//{FIRST}/docs", "-c", f"put {site.disk}/data/file copy")
     assert (site.disk / "data/copy").read_text() == "shared"
-    assert "Disk|docs" in site.run(*client, "-gL", FIRST)
+    # The first request starts Samba's RPC servers, for which smbclient may not wait long enough under emulation.
+    wait_until(lambda: "Disk|docs" in site.run(*client, "-gL", FIRST), "the share is listed", limit_s=300)
     site.offline(share)
     assert not denied(site)
 
