@@ -200,7 +200,8 @@ def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) 
     resource = machine.spec(disk, **({"Passphrase": "open sesame"} if key == "passphrase" else {}))
 
     assert ResourceState.ONLINE is (report := machine.driver.online(resource, epoch=2)).state, report
-    machine.run("sh", "-c", f"echo kept > {machine.point}/kept")
+    secret = "too-long-to-occur-in-ciphertext"
+    machine.run("sh", "-c", f"echo {secret} > {machine.point}/{secret}")
     point = f"/proc/{machine.holder.pid}/root{machine.point}"
     before = os.statvfs(point).f_blocks
     os.truncate(disk, 96 << 20)
@@ -210,7 +211,7 @@ def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) 
     assert not machine.mounted()
     assert not os.path.exists("/dev/mapper/clussvc-disk")
     machine.wait_gone(disk)
-    assert b"kept" not in Path(disk).read_bytes()
+    assert secret.encode() not in Path(disk).read_bytes()
 
 
 @contextmanager
