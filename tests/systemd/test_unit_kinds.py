@@ -134,6 +134,27 @@ def test_no_work_outlives_the_resource(machine: Machine, driver: Driver, kind: K
         assert not works(machine), ending
 
 
+@pytest.mark.parametrize(
+    "kind",
+    [
+        Kind({"limited.socket": "[Socket]\nListenStream=/run/limited\n"}, CONNECT + "/run/limited"),
+        Kind({"watched.path": "[Path]\nPathExists=/run\n"}),
+    ],
+    ids=lambda kind: kind.name,
+)
+def test_a_kill_does_not_use_up_the_start_limit(machine: Machine, driver: Driver, kind: Kind) -> None:
+    """Until the trigger is stopped, systemd starts the killed service again."""
+    activated = kind.name.partition(".")[0] + ".service"
+    machine.install(kind.units | {activated: "[Unit]\nStartLimitIntervalSec=1h\nStartLimitBurst=1\n" + WORK})
+    resource = service(kind.name, looks_alive_interval_ms=0, is_alive_interval_ms=0)
+    for epoch in (1, 2):
+        assert ResourceState.ONLINE is driver.online(resource, epoch).state
+        machine.run("sh", "-c", kind.trigger, check=True)
+        eventually(lambda: works(machine), "the work begins")
+        driver.send(TerminateResource(resource=resource.resource, epoch=epoch))
+        driver.wait_state(resource, ResourceState.OFFLINE)
+
+
 @pytest.mark.parametrize("mode", ["control-group", "none"])
 def test_a_kill_in_a_planned_stop_is_reported(machine: Machine, driver: Driver, mode: str) -> None:
     ignores = "[Service]\nExecStart=env --ignore-signal=TERM sleep 7777\n"

@@ -233,6 +233,11 @@ class Systemctl:
                 return masking.head(" / ".join(lines), TEXT_MAX)
         return ""
 
+    def reset_start_limits(self, names: Sequence[str]) -> None:
+        """Make systemd forget the recent starts of these units. It refuses one that is not loaded, which has none."""
+        if names:
+            self.call("reset-failed", "--", *names, limit_ms=QUERY_TIMEOUT_MS)
+
     def call(self, *argv: str, limit_ms: int) -> tuple[int | None, str]:
         """Run systemctl. Return its exit status, or None on timeout, and its output."""
         try:

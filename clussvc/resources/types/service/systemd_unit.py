@@ -134,6 +134,8 @@ class SystemdUnit:
             unit_override.write(before, self._late)  # The start guard needs it, so a failure is more than a warning.
         # A oneshot unit must not run twice, so its override has to be loaded before the start.
         overridden = self._apply_override(before, reload_now=any(unit.type == "oneshot" for unit in before))
+        # A socket or path starts its killed service again until it is stopped itself, which can use up the start limit.
+        self._systemctl.reset_start_limits([unit.id for unit in before if unit.on_demand])
         began_s = time.time()
         family, output = self._bring_up(name, deadline_ms)
         # Only now has systemd loaded all the units through which the override could close an ordering cycle.
