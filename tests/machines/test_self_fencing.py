@@ -119,6 +119,10 @@ def test_a_pause_with_a_running_clock_resets_nothing(pair, pause_s):
 
 def test_a_monitor_that_was_running_before_uses_sysrq(pair):
     machine = pair["NODE2"]
+    # A hung terminate is abandoned after 5 s. The emulator's stalls can stretch the 4 s budget of "wan" beyond that.
+    cluster(machine, "config set TimingProfile=vm")
+    wait_for(lambda: all(watchdog(node) == ["active", "19"] for node in pair.machines), "the timing has changed")
+    run_on(pair, machine)
     machine.check("touch /run/stuck")
     signal_service(machine, "STOP")
     wait_for(lambda: not machine.is_on, "the machine has reset itself")
@@ -135,7 +139,7 @@ def test_status_reports_a_watchdog_that_is_missing_after_a_reboot(pair):
     wait_for(is_reported, "status reports the loss")
     second.check("modprobe softdog")
     wait_for(lambda: not is_reported(), "the problem is over")
-    assert watchdog(second) == ["active", "23"]
+    assert watchdog(second) == ["active", "19"]
 
 
 def test_a_clean_stop_disarms_the_watchdog_and_a_hang_does_not(pair):
