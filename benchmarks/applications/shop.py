@@ -18,9 +18,11 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-import psycopg
+# Only the copy that gunicorn runs needs libpq. The package imports the constants, also on machines without it.
+if TYPE_CHECKING or not __package__:
+    import psycopg
 
 FAULTS = ("exits", "hangs", "never-ready", "exits-later", "hangs-later")
 LATER_S = 3.0
