@@ -116,3 +116,15 @@ STAT(fstat, (int file, struct stat *status), file, status)
 STAT(fstat64, (int file, struct stat64 *status), file, status)
 STAT(fstatat, (int base, const char *path, struct stat *status, int flags), base, path, status, flags)
 STAT(fstatat64, (int base, const char *path, struct stat64 *status, int flags), base, path, status, flags)
+
+/* Programs built for glibc before 2.33 call these instead, such as conda-forge's Python. */
+STAT(__xstat, (int version, const char *path, struct stat *status), version, path, status)
+STAT(__xstat64, (int version, const char *path, struct stat64 *status), version, path, status)
+STAT(__lxstat, (int version, const char *path, struct stat *status), version, path, status)
+STAT(__lxstat64, (int version, const char *path, struct stat64 *status), version, path, status)
+STAT(__fxstat, (int version, int file, struct stat *status), version, file, status)
+STAT(__fxstat64, (int version, int file, struct stat64 *status), version, file, status)
+STAT(__fxstatat, (int version, int base, const char *path, struct stat *status, int flags),
+     version, base, path, status, flags)
+STAT(__fxstatat64, (int version, int base, const char *path, struct stat64 *status, int flags),
+     version, base, path, status, flags)
