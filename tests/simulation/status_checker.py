@@ -171,7 +171,8 @@ class StatusChecker:
             resources = list(config.resources_of(group.id))
             names = [each.name for each in resources]
             if not group.parallel and changed.isdisjoint((*index.names("group", [group.name]), *names)):
-                self._check_group(group, {each.id for each in resources}, index.history(group.name, names))
+                history = index.history(group.name, names, instance=group.instance)
+                self._check_group(group, {each.id for each in resources}, history)
 
     def _check_group(self, group: Group, resources: set[ResourceId], history: GroupHistory) -> None:
         limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms

@@ -70,6 +70,8 @@ STATUS_REGRESSIONS = (
     50_694,
     # A node was admitted twice after a short power loss, and its report dated only the second loss.
     10_701_569,
+    # An instance was removed, and added again after a rename of its group. The checker had missed the removal.
+    67_174_037,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
