@@ -138,10 +138,10 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
     target = next((config.node_name(node) for node in able if node not in failed), None)
     if target is None and able:
         move = command("group", "move", group.name, config.node_name(able[0]))
-        yield f"It prefers {config.node_name(able[0])}, but {failed[able[0]]}. Fix that, then run: {move}"
+        yield f"{group.name} prefers {config.node_name(able[0])}, but {failed[able[0]]}. Fix that, then run: {move}"
         return
     if target is None:
-        yield f"It cannot fail back: {'; '.join(filter(None, obstacles.values()))}."
+        yield f"{group.name} cannot fail back: {'; '.join(filter(None, obstacles.values()))}."
         return
     since_ms = max((each.since_ms for each in resources if each.state is ResourceState.ONLINE), default=0)
     if group.moved_by_hand:
@@ -156,7 +156,8 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
         reason = f"failback starts only when {nodes} joins or is resumed, which has not happened since the group left"
     else:
         reason = _failback_wait(config, group, resources, now_ms)
-    yield f"It prefers {target}, but {reason}. To fail back: {command('group', 'move', group.name, target)}"
+    move = command("group", "move", group.name, target)
+    yield f"{group.name} prefers {target}, but {reason}. To fail back: {move}"
 
 
 def _failback_wait(config: Config, group: Group, resources: list[Resource], now_ms: int) -> str:

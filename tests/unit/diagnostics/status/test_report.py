@@ -291,6 +291,7 @@ def test_explanations_do_not_recommend_a_node_on_which_the_group_has_failed() ->
     config = replace(config, groups={**config.groups, WEB: web})
 
     failback = list(describe_group_problems(Assessment(config, MEMBER, NOW_MS), web))[-1]
+    assert failback.startswith("WEB prefers NODE2, but ")
     assert "To fail back: cluster group move WEB NODE2" in failback
     first = explain_group(config, WEB, now_ms=NOW_MS).candidates[0]
     assert first.words.startswith("NODE1 may take it, but SITE has failed on NODE1 (the script cannot be read)")
