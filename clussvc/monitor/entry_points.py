@@ -42,7 +42,6 @@ from clussvc.resources.sdk.space import SpaceWatch, outside_disks
 from clussvc.resources.types.base import (
     ADOPTS,
     CANNOT_ASK,
-    MAY_STILL_RUN,
     STILL_RUNNING,
     ResourceType,
     declares_suspension,
@@ -72,6 +71,9 @@ LAST_RETURN_MS: Final = 100
 """Replaces LATE_RETURN_MS during a terminate-all, which must fit within the node's release budget."""
 PROMOTION_SCORE_INTERVAL_MS: Final = 4_000
 """Interval between promotion score queries. Every changed score becomes an entry in the replicated log."""
+
+MAY_STILL_RUN: Final = frozenset({STILL_RUNNING, CANNOT_ASK})
+"""Error codes that mean that the service may still be running."""
 
 T = TypeVar("T")
 

@@ -14,13 +14,13 @@ from clussvc.model.errors import ClusterError
 from clussvc.monitor.calls.workers import Call
 from clussvc.monitor.entry_points import (
     LATE_RETURN_MS,
+    MAY_STILL_RUN,
     QUERY_TIMEOUT_MS,
     EntryPoints,
     retry_until_known,
 )
 from clussvc.monitor.resource_slot import ResourceSlot, TypeInstance
 from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.types.base import MAY_STILL_RUN
 
 FINISH_MS: Final = 1_000
 """How long any start may continue. Most finish by then, and a new process has installed its signal handlers."""

@@ -28,6 +28,7 @@ from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.entry_points import (
     KILL_TIMEOUT_MS,
+    MAY_STILL_RUN,
     SUSPENDED_KILL_MS,
     TERMINATE_TIMEOUT_MS,
     EntryPoints,
@@ -40,7 +41,6 @@ from clussvc.monitor.protocol import HUNG_STATUS
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.monitor.suspension.suspender import Suspender, Unit, goes_first
 from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.types.base import MAY_STILL_RUN
 
 ABORTABLE: Final = frozenset({CallKind.OPEN, CallKind.ONLINE, CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
 INCREMENTAL_WAIT_MS: Final = 100

@@ -505,8 +505,6 @@ STILL_RUNNING: Final = "still-running"
 """The error code of a stop after which the service is known to be running."""
 CANNOT_ASK: Final = "cannot-ask"
 """The error code of a stop whose result cannot be determined now."""
-MAY_STILL_RUN: Final = frozenset({STILL_RUNNING, CANNOT_ASK})
-"""Error codes that mean that the service may still be running."""
 
 ADOPTS: Final = "AdoptRunning"
 """The private property that, if 1, makes the cluster adopt a service that is already running."""

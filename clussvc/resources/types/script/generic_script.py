@@ -46,7 +46,7 @@ from clussvc.resources.sdk import paths
 from clussvc.resources.sdk.errors import CallAborted
 from clussvc.resources.sdk.validation import TRIAL_ID, as_problems
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import MAY_STILL_RUN, Properties, Resource, text_property
+from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Properties, Resource, text_property
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
 from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script, script_exposure
@@ -628,6 +628,7 @@ class GenericScript(ReplicaType):
             raise
         except BaseException as error:
             code = "script-failed"
-            if name in ("offline", "terminate") and isinstance(error, ClusterError) and error.code in MAY_STILL_RUN:
+            is_stop = name in ("offline", "terminate")
+            if is_stop and isinstance(error, ClusterError) and error.code in (STILL_RUNNING, CANNOT_ASK):
                 code = error.code
             raise ClusterError(code, f"{name} of the script failed: {explain(error, self._path)}") from error
