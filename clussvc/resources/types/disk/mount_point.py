@@ -51,7 +51,8 @@ def mount_target(point: str) -> Iterator[tuple[str, ...]]:
     with path.pinned_for_programs() as pinned:
         if os.readlink(pinned) != point:  # unguarded: a link of /proc
             raise UnsafePathError(f"a symbolic link has replaced {point} or a directory above it. Remove that link")
-        yield ("--no-canonicalize", pinned)
+        # Since util-linux 2.39, mount does not follow a link at the end of this path.
+        yield ("--no-canonicalize", f"{pinned}/.")
 
 
 def prepare(resource: Resource, point: str) -> None:
