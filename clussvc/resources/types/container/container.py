@@ -284,7 +284,13 @@ class Container(ServerType):
 
     def remove_with_volumes(self) -> None:
         """Remove the container of a command, and its anonymous volumes."""
-        self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", "--volumes", self._name])
+        self._remove("--volumes")
+
+    def _remove(self, *options: str) -> None:
+        argv = [*PODMAN, "rm", "--force", "--time=0", "--ignore", *options, self._name]
+        if self.resource.run(argv).status:
+            # After its processes were killed, podman 5.4 fails once, and may only mark the container as exited.
+            self.resource.run(argv)
 
     def _lacks_image(self) -> bool:
         return self.resource.run([*PODMAN, "image", "exists", "--", self.text("Image")]).status == 1
@@ -296,9 +302,8 @@ class Container(ServerType):
         return container_volumes.configured(self.resource, items(self.values, "Volumes"))
 
     def _create(self, volumes: Sequence[Volume]) -> None:
-        # Remove the old container first, because "create --replace" of podman 5.4 fails once after a kill. "rm" may
-        # fail too, but still removes the container.
-        self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", self._name])
+        # Remove the old container first, because "create --replace" of podman 5.4 fails once after a kill.
+        self._remove()
         for volume in volumes:
             container_volumes.require_safe(volume.source, volumes)
         self._created |= {each.source for each in volumes if not each.exists}
