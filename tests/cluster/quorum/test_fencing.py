@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, GroupState
+from cluster_cli.lab.cluster import GROUP, STEP_TIMEOUT_S, GroupState
 from cluster_cli.lab.lab import Node, eventually
 from tests.lab.cluster import Cluster
 
@@ -114,11 +114,19 @@ def stop_processes(node: Node) -> None:
         os.kill(monitor, signal.SIGSTOP)
 
 
+def wait_failover(cluster: Cluster, lost: Node, *, on: Node) -> None:
+    """Wait until the group is online on any survivor. The preferred one is passed over if its readiness check timed
+    out, which happens on a busy machine.
+    """
+    wanted = [GroupState(node=node.name, state="Online") for node in cluster.lab.nodes if node is not lost]
+    eventually(lambda: cluster.group(on=on) in wanted, f"{GROUP} is online on a survivor", timeout_s=STEP_TIMEOUT_S)
+
+
 def test_a_node_with_paused_monitors_is_fenced_before_failover(cluster: Cluster, strip: PowerStrip) -> None:
     """The application keeps running without its monitor. The fixture verifies that it never ran twice."""
     first, second, _ = cluster.lab.nodes
     stop_processes(first)
-    cluster.wait_group(second.name, on=second)
+    wait_failover(cluster, first, on=second)
     assert strip.switched == [first.name]
     assert "fence device STRIP NODE1 powered it off" in cluster.command("events", on=second)
 
@@ -129,7 +137,7 @@ def test_manual_fencing(cluster: Cluster, strip: PowerStrip) -> None:
     assert "responds to node 'NODE2'" in cluster.command("fence", "STRIP NODE1", "/test", on=second)
     cluster.command("node", first.name, "/fence", on=second)
     assert strip.switched == [first.name]
-    cluster.wait_group(second.name, on=second)
+    wait_failover(cluster, first, on=second)
     wanted = [f"STRIP NODE1 {what} node NODE1" for what in ("is about to switch off", "switched off", "switched on")]
     eventually(
         lambda: all(each in cluster.command("events", on=second) for each in wanted), "each power action is recorded"
@@ -165,7 +173,7 @@ def test_failed_fencing_is_reported_and_confirmdown_ends_the_wait(cluster: Clust
     assert cluster.group(on=second) == GroupState(node=first.name, state="Unknown"), f"{GROUP} moved"
     assert cluster.group_footprint(second) == cluster.group_footprint(third) == []
     cluster.command("node", first.name, "/confirmdown", on=third)
-    cluster.wait_group(second.name, on=second)
+    wait_failover(cluster, first, on=second)
     (strip.directory / "broken").unlink()
 
 

@@ -33,8 +33,16 @@ def pair(home: ReplicaLayout, driver: Driver, new_data: Path) -> Pair:
 
 
 def promote(pair: Pair) -> None:
+    """Promote the server, and wait until its replica resource has noticed.
+
+    Here the standby itself listens at the primary's address. If the promotion is slow, the replica therefore begins a
+    repair, during which it refuses a suspension.
+    """
     pair.start(pair.leader)
     assert ONLINE is (report := pair.answer_until(pair.leader, ONLINE, FAILED)).state, report
+    promoted = pair.query("select now()")
+    polls = f"select count(*) from pg_stat_activity where query = 'execute follows' and query_start > '{promoted}'"
+    wait_until(lambda: pair.query(polls) != "0", "the replica resource has polled the primary")
 
 
 def suspend(pair: Pair) -> None:
