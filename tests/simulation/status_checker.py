@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.outages import EventIndex, GroupHistory
 from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config, Group
@@ -57,6 +58,8 @@ class _Sample:
     """
     cannot_report: frozenset[NodeId]
     """The nodes whose proposals cannot reach the log in time, because of their disk or the leader's blocked port."""
+    blocked: frozenset[NodeId]
+    """The nodes whose own port is blocked. They may not learn who leads the log, and then cannot report either."""
 
 
 class StatusChecker:
@@ -127,8 +130,9 @@ class StatusChecker:
             or each.disk.stalled_until_us > world.scheduler.now_us
             or (each.id, world.leader) in world.network.closed
         )
+        blocked = frozenset(receiver for _, receiver in world.network.closed)
         self._samples.append(
-            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report)
+            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, blocked)
         )
         self._longest_detection_ms = max(self._longest_detection_ms, world.timing.down_after_ms())
         turn, rest = divmod(len(self._samples), SAMPLES_PER_STATUS)
@@ -177,9 +181,12 @@ class StatusChecker:
     def _check_group(self, group: Group, resources: set[ResourceId], history: GroupHistory) -> None:
         limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms
         wrong, since_ms = "", 0
+        unrecordable_ms = set(self._unrecordable_ms(history))
         for sample in self._samples:
             running = len(resources & sample.serving.keys())
             claim = _claim(history, sample.at_ms) if running in (0, len(resources)) else ""
+            if not running and (sample.at_ms in unrecordable_ms or _runs_any_resource(group, sample)):
+                claim = ""
             hosts = (node for each in resources for node in sample.serving.get(each, ()))
             reportable = sample.reportable and sample.cannot_report.isdisjoint(hosts)
             claim = claim if claim == ("down" if running else "online") and (reportable or not running) else ""
@@ -192,6 +199,21 @@ class StatusChecker:
                     f"group {group.name} counts as {wrong} from {since_ms} to {sample.at_ms} ms; {truth}",
                 )
         self._world.checker.counts["outages"] += len(history.outages)
+
+    def _unrecordable_ms(self, history: GroupHistory) -> Iterator[int]:
+        """Yield the times from which an owner could not report until it was lost. Its failures are never recorded."""
+        for outage in (each for each in history.outages if each.cause.name in LOSSES):
+            for sample in (each for each in reversed(self._samples) if each.at_ms < outage.began_ms):
+                muted = sample.cannot_report | sample.blocked
+                if outage.cause.object not in (node.name for node in sample.config.nodes.values() if node.id in muted):
+                    break
+                yield sample.at_ms
+
+
+def _runs_any_resource(group: Group, sample: _Sample) -> bool:
+    """Return whether a resource ran that the group had at that time. It may have been deleted since."""
+    resources = sample.config.resources
+    return any(resources[each].group == group.id for each in sample.serving if each in resources)
 
 
 def _counts_as_member(machine: Machine) -> bool:

@@ -72,6 +72,10 @@ STATUS_REGRESSIONS = (
     10_701_569,
     # An instance was removed, and added again after a rename of its group. The checker had missed the removal.
     67_174_037,
+    # Only a resource that was deleted later ran in the group. The checker had missed it.
+    20_875,
+    # Resources failed on a node whose port was closed, and which lost quorum before it could report them.
+    46_911_037,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
