@@ -178,14 +178,16 @@ class StatusChecker:
                 history = index.history(group.name, names, instance=group.instance)
                 self._check_group(group, {each.id for each in resources}, history)
 
-    def _check_group(self, group: Group, resources: set[ResourceId], history: GroupHistory) -> None:
+    def _check_group(self, group: Group, final: set[ResourceId], history: GroupHistory) -> None:
         limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms
         wrong, since_ms = "", 0
         unrecordable_ms = set(self._unrecordable_ms(history))
         for sample in self._samples:
+            # The group may have had further resources, which were deleted later.
+            resources = final | {each.id for each in sample.config.resources.values() if each.group == group.id}
             running = len(resources & sample.serving.keys())
             claim = _claim(history, sample.at_ms) if running in (0, len(resources)) else ""
-            if not running and (sample.at_ms in unrecordable_ms or _runs_any_resource(group, sample)):
+            if not running and sample.at_ms in unrecordable_ms:
                 claim = ""
             hosts = (node for each in resources for node in sample.serving.get(each, ()))
             reportable = sample.reportable and sample.cannot_report.isdisjoint(hosts)
@@ -208,12 +210,6 @@ class StatusChecker:
                 if outage.cause.object not in (node.name for node in sample.config.nodes.values() if node.id in muted):
                     break
                 yield sample.at_ms
-
-
-def _runs_any_resource(group: Group, sample: _Sample) -> bool:
-    """Return whether a resource ran that the group had at that time. It may have been deleted since."""
-    resources = sample.config.resources
-    return any(resources[each].group == group.id for each in sample.serving if each in resources)
 
 
 def _counts_as_member(machine: Machine) -> bool:

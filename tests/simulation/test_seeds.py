@@ -72,8 +72,9 @@ STATUS_REGRESSIONS = (
     10_701_569,
     # An instance was removed, and added again after a rename of its group. The checker had missed the removal.
     67_174_037,
-    # Only a resource that was deleted later ran in the group. The checker had missed it.
+    # The checker had missed a resource that was deleted later: the only one that ran, and the only one that did not.
     20_875,
+    55_335_141,
     # Resources failed on a node whose port was closed, and which lost quorum before it could report them.
     46_911_037,
 )
