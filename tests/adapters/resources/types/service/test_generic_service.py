@@ -22,7 +22,8 @@ case "$1" in
     start) setsid sh -c 'echo $$ > pid; exec sleep 1000' > /dev/null 2>&1 & echo "$2" > arguments
            while [ ! -s pid ]; do sleep 0.01; done ;;
     stop) kill "$(cat pid)"; rm pid; echo stopped > stopped ;;
-    status) kill -0 "$(cat pid 2> /dev/null)" 2> /dev/null || exit 3 ;;
+    # kill -0 would also succeed for a killed daemon that has not been reaped yet.
+    status) grep -qs '^State:.[^ZX]' "/proc/$(cat pid 2> /dev/null)/status" || exit 3 ;;
 esac
 """
 
