@@ -4,7 +4,7 @@ lan]``.
 Four lab machines are hosts, and a client machine is on the same bridge. Clients send requests continuously, each from
 its own address, and the fault is injected after one or two seconds. Two kinds of client run at the same time:
 
-* *Impatient* clients retry after 50 ms. For those of the failed host, the outage is the longest gap between two
+* *Impatient* clients retry after 100 ms. For those of the failed host, the outage is the longest gap between two
   responses that ends after the fault, from whichever host.
 * *Patient* clients wait up to a second. TCP retransmits a lost packet after at least 200 ms (a SYN after a second).
   Among the clients of the other hosts, an attempt without a response therefore counts as *lost*. One that took 200 ms
@@ -43,7 +43,8 @@ from tests.lab.cluster import Cluster
 from tests.lab.nlb_farm import VIP, Farm, open_farm
 
 RESULTS: Final = Path(__file__).with_name("results")
-IMPATIENT, PATIENT = 40, 40
+IMPATIENT, PATIENT = 16, 16
+"""More clients can overload the servers on a small machine, which then answer only abandoned requests."""
 ROUND_S: Final = 5.0
 FAULT_AFTER_S: Final = 1.5
 PROFILES: Final = ("fast", "lan", "loopback")
@@ -83,7 +84,7 @@ def one_round(farm: Farm, fault: str, chance: random.Random, victim: int = 3) ->
         seen[kind] = [tuple(one) for one in farm.clients("steady", count, ROUND_S, limit_ms, first)]
 
     threads = [
-        threading.Thread(target=run_clients, args=("impatient", IMPATIENT, 0, 50)),
+        threading.Thread(target=run_clients, args=("impatient", IMPATIENT, 0, 100)),
         threading.Thread(target=run_clients, args=("patient", PATIENT, 100, 1000)),
     ]
     for thread in threads:
