@@ -10,6 +10,11 @@ from typing import Final
 
 _STATES: Final = {b"R": "runnable", b"S": "sleeping", b"D": "in uninterruptible sleep", b"T": "stopped", b"Z": "dead"}
 _PF_EXITING: Final = 0x4
+# Positions in the result of stat_fields.
+_VSIZE: Final = 20
+_START_CODE: Final = 23
+_ENV_START: Final = 47
+_ENV_END: Final = 48
 
 
 def boot_id() -> str:
@@ -44,6 +49,21 @@ def environment_of(pid: int) -> list[bytes]:
             return environ.read().split(b"\0")
     except OSError:
         return []
+
+
+def environment_is_pending(pid: int) -> bool:
+    """Return whether an environment that was read as empty should be read again; False if the process has exited.
+
+    During execve(2), it is empty until the kernel has loaded the new program and noted the address of its code.
+    """
+    try:
+        fields = stat_fields(pid)
+        has_memory = fields[_VSIZE] != b"0"
+        is_loaded = fields[_START_CODE] != b"0"
+        is_empty = fields[_ENV_START] == fields[_ENV_END]
+    except (OSError, IndexError):
+        return False
+    return has_memory and not (is_loaded and is_empty)
 
 
 def cgroup_of(process: int | str) -> str:

@@ -17,19 +17,22 @@ import os
 import select
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
 from clussvc.linux.process.pauses import Countdown
-from clussvc.linux.process.procfs import all_processes, environment_of
+from clussvc.linux.process.procfs import all_processes, environment_is_pending, environment_of
 from clussvc.linux.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 
 RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
 RUN_MARKER: Final = "CLUSSVC_RUN"
 KILL_ROUND_MS: Final = 10
 """How long one round of killing waits for the processes to exit before it scans again."""
+EXEC_WAIT_MS: Final = 250
+"""How long one scan may wait for processes in execve(2), whose markers are not visible yet."""
 _PF_KTHREAD: Final = 0x0020_0000
 _WNOTHREAD: Final = 0x2000_0000
 _WALL: Final = 0x4000_0000
@@ -114,10 +117,30 @@ def command_name(pid: int) -> str:
         return "gone"
 
 
-def has_markers(pid: int, markers: Sequence[bytes]) -> bool:
-    """Return whether every ``NAME=value`` is in the initial environment of the process."""
-    entries = environment_of(pid)
-    return bool(entries) and all(marker in entries for marker in markers)
+def _find_marked(candidates: Sequence[ProcessInfo], markers: Sequence[bytes], *, wait: bool) -> set[int]:
+    """Return the candidates that have every ``NAME=value`` in their initial environment.
+
+    With ``wait``, the result is not empty merely because a process was in execve(2). A result that is not empty may
+    lack such a process, so that no other user's process can delay a kill.
+    """
+    deadline_ms = monotonic_ms() + EXEC_WAIT_MS
+    while True:
+        marked: set[int] = set()
+        pending: list[ProcessInfo] = []
+        for process in candidates:
+            entries = environment_of(process.environment_at)
+            if all(marker in entries for marker in markers):
+                marked.add(process.pid)
+            elif wait and entries == [b""] and environment_is_pending(process.environment_at):
+                pending.append(process)
+        if marked or not pending or monotonic_ms() >= deadline_ms:
+            return marked
+        candidates = pending
+        time.sleep(0.001)
+
+
+def _any_alive(processes: Mapping[int, ProcessInfo], pids: Iterable[int]) -> bool:
+    return any(pid in processes and not processes[pid].dead for pid in pids)
 
 
 def marker_of(pid: int, name: str) -> str | None:
@@ -187,14 +210,20 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOr
         if origin is not None:
             chosen |= origin.members()
             below = descendants(processes, {os.getpid()}) - {os.getpid()}
+        undecided: list[ProcessInfo] = []
         for pid, process in processes.items():
             if process.session in started:
                 chosen.add(pid)
             elif process.environment_at and pid not in chosen:
                 # Trust the tag if there is one, since reading the environment is much slower.
-                marked = origin.has_tag(pid) if origin is not None and pid in below else None
-                if marked or (marked is None and wanted and has_markers(process.environment_at, wanted)):
+                tagged = origin.has_tag(pid) if origin is not None and pid in below else None
+                if tagged:
                     chosen.add(pid)
+                elif tagged is None:
+                    undecided.append(process)
+        if wanted:
+            only_markers_left = origin is None and not _any_alive(processes, chosen)
+            chosen |= _find_marked(undecided, wanted, wait=only_markers_left)
         return descendants(processes, chosen)
 
     return select_pids
@@ -212,8 +241,10 @@ def everything_of(
 
     def select_pids(processes: Mapping[int, ProcessInfo]) -> set[int]:
         below = descendants(processes, {os.getpid(), *members()} if own else members())
-        others = (process for pid, process in processes.items() if process.environment_at and pid not in below)
-        marked = {process.pid for process in others if has_markers(process.environment_at, wanted)}
+        others = [process for pid, process in processes.items() if process.environment_at and pid not in below]
+        # A monitor adopts its orphans, and so finds them without their markers.
+        only_markers_left = not own and not _any_alive(processes, below)
+        marked = _find_marked(others, wanted, wait=only_markers_left)
         spared = {os.getpid(), *descendants(processes, helpers())}
         return (below | descendants(processes, marked)) - spared
 

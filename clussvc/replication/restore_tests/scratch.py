@@ -157,9 +157,7 @@ def _marker_of(directory: GuardedPath) -> str:
 
 
 def _kill_programs(marker: str) -> None:
-    def select(processes: Mapping[int, tree.ProcessInfo]) -> set[int]:
-        return tree.descendants(processes, [pid for pid in processes if tree.marker_of(pid, MARKER) == marker])
-
+    select = tree.tree_of(tuple, f"{MARKER}={marker}")
     deadline_s = time.monotonic() + KILL_TIMEOUT_S
     while True:
         programs = tree.living(select)
