@@ -9,17 +9,21 @@ from __future__ import annotations
 import secrets
 import threading
 import time
-from collections.abc import Collection, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Collection, Sequence
+from concurrent import futures
 from contextlib import ExitStack, closing
-from typing import Final
+from functools import partial
+from typing import Final, TypeVar
 
+from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import StoreKind, parse_store_url
 from clussvc.quorum.devices.file_share_witness import served_by_node
 from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore, StoreError
 from clussvc.quorum.devices.stores.witness import IGNORES_CONDITIONS, identity_record
+
+T = TypeVar("T")
 
 WRITERS: Final = 4
 LANES: Final = 5
@@ -83,27 +87,32 @@ def _race_repeatedly(stores: Sequence[ObjectStore]) -> None:
         """Run this lane's share of the races, and return how many were finished."""
         writers = stores[number * WRITERS : (number + 1) * WRITERS]
         done, may_delete = 0, True
-        with ThreadPoolExecutor(WRITERS, "witness-race") as pool:
-            try:
-                # Connect first, so that the writes of the first race also leave together.
-                list(pool.map(lambda store: store.read(IDENTITY), writers))
-                while done < RACES // LANES and time.monotonic() < deadline_s and not failed.is_set():
-                    name = f"{TRIAL_PREFIX}{secrets.token_hex(8)}"
-                    _race(pool, writers, name)
-                    may_delete = may_delete and writers[0].discard(name)
-                    done += 1
-            except ClusterError:
-                failed.set()
-                raise
+        try:
+            # Connect first, so that the writes of the first race also leave together.
+            _call_together([partial(store.read, IDENTITY) for store in writers])
+            while done < RACES // LANES and time.monotonic() < deadline_s and not failed.is_set():
+                name = f"{TRIAL_PREFIX}{secrets.token_hex(8)}"
+                _race(writers, name)
+                may_delete = may_delete and writers[0].discard(name)
+                done += 1
+        except ClusterError:
+            failed.set()
+            raise
         return done
 
-    with ThreadPoolExecutor(LANES, "witness-lane") as lanes:
-        total = sum(lanes.map(run_lane, range(LANES)))
+    total = sum(_call_together([partial(run_lane, number) for number in range(LANES)]))
     if total < RACES_MIN:
         raise _refused(stores[0], f"is too slow: it finished only {total} test decisions in {RACING_S:.0f} s")
 
 
-def _race(pool: ThreadPoolExecutor, stores: Sequence[ObjectStore], name: str) -> None:
+def _call_together(calls: Sequence[Callable[[], T]]) -> list[T]:
+    """Make each call in its own thread. A thread pool may start too few threads for calls that wait for each other."""
+    outcomes = [in_thread("witness-race", call) for call in calls]
+    futures.wait(outcomes)
+    return [outcome.result() for outcome in outcomes]
+
+
+def _race(stores: Sequence[ObjectStore], name: str) -> None:
     start = threading.Barrier(len(stores))
     contents = [b"writer %d" % number for number in range(len(stores))]
 
@@ -113,7 +122,7 @@ def _race(pool: ThreadPoolExecutor, stores: Sequence[ObjectStore], name: str) ->
         won = store.create(name, content, repeat_if_late=False)
         return won, content if won else store.read(name)
 
-    results = list(pool.map(write, stores, contents))
+    results = _call_together([partial(write, store, content) for store, content in zip(stores, contents, strict=True)])
     if (winners := sum(won for won, _ in results)) > 1:
         raise _refused(
             stores[0],
