@@ -4,6 +4,7 @@ import itertools
 import queue
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import replace
 
@@ -82,6 +83,18 @@ def test_a_correct_store_is_raced_over_several_connections_and_keeps_only_the_id
     assert preparation.WRITERS * preparation.RACES == len(trials)
     assert preparation.WRITERS * preparation.LANES == len({id(each.connection) for each in trials})
     assert [f"/bucket/prefix/clussvc-witness/{TOKEN}/cluster"] == list(store.objects)
+
+
+def test_the_races_do_not_depend_on_how_many_threads_a_pool_starts(store, monkeypatch):
+    """A pool can take a busy thread for an idle one, and the writers of a race wait for each other."""
+    create_pool, barrier = ThreadPoolExecutor.__init__, threading.Barrier
+    monkeypatch.setattr(ThreadPoolExecutor, "__init__", lambda pool, *_: create_pool(pool, preparation.WRITERS - 1))
+    monkeypatch.setattr(threading, "Barrier", lambda parties: barrier(parties, timeout=30))
+
+    prepare(store.url)
+
+    trials = [each for each in store.requests if each.method == "PUT" and "trial-" in each.target]
+    assert preparation.WRITERS * preparation.RACES == len(trials)
 
 
 def test_the_right_to_delete_is_not_needed(store):
