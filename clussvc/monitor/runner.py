@@ -473,7 +473,12 @@ class ResourceMonitor(HandleSink):
     def request_sync_set(
         self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
-        return self._sync_set_client.request(resource, term, nodes, timeline, read_quorum)
+        slot = self._states.slots.get(resource)
+        stall_ms = 0
+        if slot is not None and slot.state is ResourceState.ONLINE_PENDING:
+            # A timeout would fail the start, so it must outlast any stall that the lease survives.
+            stall_ms = max((self._deadman.lease_until_ms() or 0) - self._deadman.now_ms(), 0)
+        return self._sync_set_client.request(resource, term, nodes, timeline, read_quorum, stall_ms=stall_ms)
 
     def _send_sync_set_request(
         self,

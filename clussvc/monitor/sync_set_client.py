@@ -32,17 +32,25 @@ class SyncSetClient:
         self._waiting: dict[int, TimedQueue[SyncSetAnswered | None]] = {}
 
     def request(
-        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
+        self,
+        resource: ResourceId,
+        term: int,
+        nodes: Iterable[str] | None,
+        timeline: int = 0,
+        read_quorum: int = 0,
+        *,
+        stall_ms: int = 0,
     ) -> Copies:
-        """Send a request and wait for the reply; see ``Resource.tell_copies``."""
+        """Send a request and wait for the reply; see ``Resource.tell_copies``. ``stall_ms`` lengthens the timeout."""
+        timeout_s = REPLY_TIMEOUT_S + stall_ms / 1000
         ticket, answers = next(self._tickets), TimedQueue[SyncSetAnswered | None]()
         self._waiting[ticket] = answers
         self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline, read_quorum)
         try:
-            answer = answers.get(timeout_s=REPLY_TIMEOUT_S)
+            answer = answers.get(timeout_s=timeout_s)
         except queue.Empty:
             raise ClusterError(
-                "outcome-unknown", f"the replicated log has not replied for {REPLY_TIMEOUT_S:.0f} s", retryable=True
+                "outcome-unknown", f"the replicated log has not replied for {timeout_s:.0f} s", retryable=True
             ) from None
         finally:
             del self._waiting[ticket]

@@ -423,15 +423,37 @@ class Leader(ResourceType):
 """
 
 
-@pytest.mark.parametrize("refusal", ["", "another node leads by now"])
-def test_a_primary_waits_for_the_replicated_log(tmp_path, monkeypatch, refusal):
-    """Its online call finishes after the second reply, or fails with the log's refusal."""
+def install_leader(tmp_path, monkeypatch, source):
     metadata = tmp_path / "site" / "leader-1.0.dist-info"
     metadata.mkdir(parents=True)
-    (tmp_path / "site" / "leader_type.py").write_text(LEADER)
+    (tmp_path / "site" / "leader_type.py").write_text(source)
     (metadata / "METADATA").write_text("Metadata-Version: 2.1\nName: leader\nVersion: 1.0\n")
     (metadata / "entry_points.txt").write_text("[clussvc.resource_types]\nLeader = leader_type:Leader\n")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"))
+
+
+def test_a_primary_that_starts_waits_for_the_log_as_long_as_a_stall_is_tolerated(tmp_path, monkeypatch):
+    """With a long lease, the coordinator may pause for longer than the usual timeout."""
+    impatient = "import clussvc.monitor.sync_set_client as client\nclient.REPLY_TIMEOUT_S = 0.01\n"
+    install_leader(tmp_path, monkeypatch, impatient + LEADER)
+    driver = Driver(tmp_path / "run").start()
+    try:
+        leader = spec("lead", "Leader")
+        driver.send(OpenResource(spec=leader))
+        driver.send(BringOnline(resource=leader.resource, epoch=3))
+        for _ in range(2):
+            request = driver.wait(SyncSetRequested)
+            time.sleep(0.3)  # The stall.
+            driver.send(SyncSetAnswered(resource=leader.resource, ticket=request.ticket, term=5))
+        driver.wait_state(leader, ResourceState.ONLINE)
+    finally:
+        driver.finish()
+
+
+@pytest.mark.parametrize("refusal", ["", "another node leads by now"])
+def test_a_primary_waits_for_the_replicated_log(tmp_path, monkeypatch, refusal):
+    """Its online call finishes after the second reply, or fails with the log's refusal."""
+    install_leader(tmp_path, monkeypatch, LEADER)
     driver = Driver(tmp_path / "run").start()
     try:
         leader = spec("lead", "Leader")
