@@ -29,7 +29,7 @@ NETWORKS = ("cluster", "replication")
 DISKS_MB = {"vda": 2048, "vdb": 256, "vdc": 256, "vdd": 512}
 POLL_S = 2.0
 """Interval of polling, which takes processor time from the machine."""
-LIMIT_S = 400.0
+LIMIT_S = 900.0
 """Timeout of a boot or a command. Emulation is slow, and it only expires in a test that fails anyway."""
 
 
