@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 import random
+import threading
 from dataclasses import dataclass, field
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -15,6 +16,7 @@ from unittest.mock import Mock
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.replicas import WalPosition
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView
 from clussvc.monitor.calls.replica_reporter import ReplicaReporter
 from clussvc.plugin.replication import CommitRule, Copies, Leadership, Observation, ReplicaConnection, ReplicaType
@@ -310,3 +312,32 @@ def test_a_primary_that_receives_nothing_keeps_its_last_replica_in_the_set(monke
     world.leadership.resource.tell_copies, world.streaming = commit_without_answer, list
     world.run(100)
     assert {world.primary.name, acknowledger.name} == world.agreed
+
+
+def test_a_clean_shutdown_records_the_position_of_a_last_poll(monkeypatch):
+    for interval in ("POLL_INTERVAL_S", "FAST_POLL_INTERVAL_S", "LAST_RECORD_TIMEOUT_S"):
+        monkeypatch.setattr(keeper, interval, 600.0)
+
+    class Alone(keeper.SyncSetKeeper):
+        written, polled = 1, 0
+        set_commit_rule = ignore
+
+        def observe_replicas(self):
+            self.polled = self.written
+            return Observation(written=self.written, replicas=[])
+
+        def floor(self):
+            return WalPosition(system="7", timeline=1, offset=self.polled)
+
+    reported = threading.Event()
+    resource = Mock(node_name="A", properties={}, excluded_nodes={}, may_serve=True, suspended=False)
+    resource.tell_standings.side_effect = lambda *_, **__: reported.set()
+    alone = Alone(resource, Copies(term=1, nodes=frozenset("A")), ignore)
+    alone.apply_recorded_rule()
+    alone.start()
+    assert reported.wait(30), resource.mock_calls
+
+    alone.written = 2
+    alone.finish()
+
+    assert 2 == resource.tell_standings.call_args.kwargs["position"].offset
