@@ -61,6 +61,10 @@ if TYPE_CHECKING:
 
 CALL_TIMEOUT_S = 60.0
 """Timeout of one call, beyond the time for which it asks the service to wait."""
+PROBING_TIMEOUT_S = 300.0
+"""Replaces the default timeout for ``PROBING_QUERIES``."""
+PROBING_QUERIES = frozenset({("Insight", "validate"), ("Insight", "explain")})
+"""These query all nodes in about ten rounds, and a slow node can use up the time limit of each round."""
 HEAD_START_S = 1.0
 """If a node has not accepted a connection within this time, the next one is tried as well."""
 ATTEMPTS_MAX = 3
@@ -125,6 +129,7 @@ def connect(
 
     A call that gets no answer within ``call_timeout_s``, plus its own ``wait_ms``, counts as a lost connection. With
     the cluster's name or address as the target, queries leave a failed node within seconds, whatever the timeout.
+    By default, ``validate`` and ``explain`` get five minutes.
     ``plain`` avoids loading Pyro5 for a local connection, which makes a short program start faster.
 
     Raises ClusterError: ``service-not-running``, ``access-denied``, ``unknown-cluster``, ``no-certificate``,
@@ -554,8 +559,11 @@ class ClusterClient:
 
     def _invoke_once(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         connection = self._connection(object_)
-        if self._call_timeout_s:
-            connection.socket.settimeout(self._call_timeout_s + _requested_wait_s(object_, method, args, kwargs))
+        timeout_s = self._call_timeout_s
+        if timeout_s == CALL_TIMEOUT_S and (object_, method) in PROBING_QUERIES:
+            timeout_s = PROBING_TIMEOUT_S
+        if timeout_s:
+            connection.socket.settimeout(timeout_s + _requested_wait_s(object_, method, args, kwargs))
         try:
             return connection.channel.invoke(method, args, kwargs)
         except ChannelLost as problem:

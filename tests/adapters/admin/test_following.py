@@ -5,11 +5,12 @@ from __future__ import annotations
 import contextlib
 import shutil
 import threading
+import time
 from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.client import connect
+from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer, TlsSettings
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -99,6 +100,21 @@ def test_a_long_poll_may_outlast_the_call_timeout(place, local):
     cursor = local.call("EventStream", "newest", 1)["cursor"]
     with connect(socket_path=place.socket, call_timeout_s=1) as client:
         assert ([], cursor) == client.events(cursor, wait_ms=1_200)
+
+
+@pytest.mark.parametrize("method", ["validate", "explain"])
+def test_probing_slow_nodes_may_outlast_the_default_timeout_but_not_a_chosen_one(place, method, monkeypatch):
+    def slow_probes(*_, **__):
+        time.sleep(1.5)
+        raise ClusterError("probed", "the probes have ended")
+
+    monkeypatch.setattr("clussvc.admin.handlers.insight.probe_cluster", slow_probes)
+    with connect(socket_path=place.socket, call_timeout_s=1) as client:
+        with pytest.raises(ClusterError, match="connection-lost"):
+            client.call("Insight", method)
+        monkeypatch.setattr("clussvc.admin.client.CALL_TIMEOUT_S", 1)
+        with pytest.raises(CommandRefused, match="the probes have ended"):
+            client.call("Insight", method)
 
 
 def test_a_subscriber_outlasts_a_restart_but_not_a_long_outage(place, local, monkeypatch):
