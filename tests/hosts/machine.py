@@ -27,10 +27,10 @@ class DebianMachine(Machine):
         on_host("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", base, str(self.disk("vda")))
 
     def boot_options(self) -> list[str]:
-        # The board q35 would add a second watchdog. On a slow host, the service misses its timeouts if it shares one
-        # emulated processor with programs that start.
+        # The board q35 would add a second watchdog. With several processors, QEMU can run kernel code that another
+        # processor has just patched, and the kernel panics.
         words = shlex.split(
-            "-machine pc -smp 2 -device vmgenid -device virtio-rng-pci -drive file=vda.img,if=virtio,cache=unsafe "
+            "-machine pc -device vmgenid -device virtio-rng-pci -drive file=vda.img,if=virtio,cache=unsafe "
             "-chardev file,id=console,path=console.log,append=on -serial chardev:console "
             "-qmp unix:events,server=on,wait=off"
         )
