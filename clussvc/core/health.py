@@ -171,7 +171,11 @@ class HealthSupervisor:
         return ""
 
     def _describe_fault(self) -> str:
-        return self.diagnosis.summary() or f"it is unhealthy: {self.fault.value}"
+        if summary := self.diagnosis.summary():
+            return summary
+        if self.fault is HealthFault.NONE:  # It has ended since the withdrawal.
+            return "it was unhealthy"
+        return f"it is unhealthy: {self.fault.value}"
 
     def _survivor_quorum(self) -> SurvivorQuorum:
         config = self._context.config
