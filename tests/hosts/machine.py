@@ -5,6 +5,7 @@ The cluster and its clients use eth0, in firewalld's default zone. The tests and
 
 import contextlib
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -17,6 +18,16 @@ def cache() -> Path:
     return Path(os.environ["CLUSSVC_HOSTS"])
 
 
+def processor_count() -> int:
+    """Return two if QEMU can emulate them, because on a slow host an idle node with PostgreSQL nearly fills one.
+
+    Before 8.1, one processor can run old kernel code that another has patched, and the kernel panics.
+    """
+    banner = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True)
+    major, minor = re.search(r"version (\d+)\.(\d+)", banner).groups()
+    return 2 if (int(major), int(minor)) >= (8, 1) else 1
+
+
 class DebianMachine(Machine):
     def __init__(self, directory: Path, number: int) -> None:
         super().__init__(directory, number)
@@ -27,10 +38,10 @@ class DebianMachine(Machine):
         on_host("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", base, str(self.disk("vda")))
 
     def boot_options(self) -> list[str]:
-        # The board q35 would add a second watchdog. With several processors, QEMU can run kernel code that another
-        # processor has just patched, and the kernel panics.
+        # The board q35 would add a second watchdog.
         words = shlex.split(
-            "-machine pc -device vmgenid -device virtio-rng-pci -drive file=vda.img,if=virtio,cache=unsafe "
+            f"-machine pc -smp {processor_count()} -device vmgenid -device virtio-rng-pci "
+            "-drive file=vda.img,if=virtio,cache=unsafe "
             "-chardev file,id=console,path=console.log,append=on -serial chardev:console "
             "-qmp unix:events,server=on,wait=off"
         )
