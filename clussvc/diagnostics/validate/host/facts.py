@@ -145,3 +145,7 @@ class HostFacts:
     """The values of those in ``Needs.kernel_settings`` that the kernel has."""
     failures: tuple[str, ...] = ()
     """The programs that failed or timed out, with the reason. Their facts are missing."""
+
+    def has_failed(self, *programs: str) -> bool:
+        """Return whether one of these programs failed, so that the absence of its facts proves nothing."""
+        return any(failure.split()[0].strip("'") in programs for failure in self.failures)

@@ -17,7 +17,7 @@ _FIREWALL, _NETWORKS = (Subject(area, "node", "") for area in ("firewall", "netw
 
 def firewall_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report each port that the firewall closes, with the command that opens it."""
-    incomplete = any(each.startswith(("'nft", "'iptables", "'ip6tables")) for each in facts.failures)
+    incomplete = facts.has_failed("nft", "iptables-save", "ip6tables-save")
     if facts.firewall.lacks_nft and not incomplete:
         text = "firewalld is running, but its rules cannot be read without the program nft."
         yield _FIREWALL.warning("not-checked", text, "Install the package nftables, and validate again.")
@@ -134,9 +134,9 @@ def manager_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
             text = f"NetworkManager manages {each.name}. The cluster restores floating addresses that it removes."
             yield _NETWORKS.passed("network-manager", text, "Drain the node before you reactivate the connection.")
         elif not each.manager:
-            yield _NETWORKS.passed(
-                "network-manager", f"Neither systemd-networkd nor NetworkManager manages {each.name}."
-            )
+            if not facts.has_failed("nmcli"):
+                text = f"Neither systemd-networkd nor NetworkManager manages {each.name}."
+                yield _NETWORKS.passed("network-manager", text)
         elif each.keep_configuration in ("yes", "true", "on", "1"):
             yield _NETWORKS.passed("network-manager", f"systemd-networkd keeps floating addresses on {each.name}.")
         else:

@@ -85,7 +85,7 @@ def restart_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     for name in found.rebooters:
         text = f"{name} reboots the machine after upgrades, so several nodes may be down at the same time."
         yield restarts.warning("automatic-reboot", text, f"{_NO_REBOOT[name]}, and reboot one drained node at a time.")
-    if not restarted and not found.rebooters:
+    if not restarted and not found.rebooters and not facts.has_failed("apt-config"):
         yield restarts.passed("automatic-restart", "No automatic restart or reboot after package upgrades was found.")
 
 

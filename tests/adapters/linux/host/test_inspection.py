@@ -146,3 +146,28 @@ def test_a_program_that_hangs_is_reported(tmp_path):
     found = machine_report(HostFacts(failures=tuple(host.failures)), Needs())
     assert "'nft list' did not finish" in warnings(found)
     assert "firewall" not in [each.area for each in found]
+
+
+@pytest.mark.parametrize(
+    ("program", "claim"),
+    [
+        ("nmcli", "Neither systemd-networkd nor NetworkManager"),
+        ("apt-config", "No automatic restart or reboot"),
+        ("systemd-detect-virt", "No hypervisor"),
+    ],
+)
+def test_nothing_is_reported_as_absent_if_the_program_that_would_find_it_fails(tmp_path, program, claim):
+    def report(name, script):
+        files = {"run/NetworkManager/x": "", "usr/bin/unattended-upgrade": "", f"bin/{program}": script}
+        host = machine(tmp_path / name, files)
+        facts = HostFacts(
+            interfaces=with_managers(host, (Interface(name="eth0", index=1, subnets=("10.0.0.0/24",)),)),
+            units={},
+            restarts=read_restarts(host, {each: Unit(name=each, active=True) for each in TIMERS}),
+            platform=read_platform(host, "/dev/watchdog", generation_id=False),
+            failures=tuple(host.failures),
+        )
+        return " ".join(each.sentence for each in machine_report(facts, Needs(floating=("10.0.0.9",))))
+
+    assert claim in report("working", "echo none")
+    assert claim not in report("failing", "exit 3")
