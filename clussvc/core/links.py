@@ -11,7 +11,7 @@ from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.global_update.updates import SetVoter
-from clussvc.groups.planning.indispensable import is_indispensable
+from clussvc.groups.planning.indispensable import holds_movable_group, is_indispensable
 from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
 from clussvc.membership.link_diagnosis import SHOW_AFTER_MS
 from clussvc.membership.links.description import describe_faults
@@ -240,7 +240,7 @@ class LinkSupervisor:
             self._handover_from_ms = None
         elif self._hand_over(config, has_quorum):
             return
-        waiting = (node for node, each in links.heard.items() if each.phase is NodePhase.ASKING and not each.attempt)
+        waiting = (member.id for member in config.nodes.values() if self._is_rejoining(member))
         self._idle.update(waiting if has_quorum else (), context.now_ms)
         if not has_quorum or (links.intact and not self._idle.since_ms):
             return
@@ -254,10 +254,26 @@ class LinkSupervisor:
         able = {node for node in links.linked(context.node) if node in links.heard and links.heard[node].healthy}
         if healthy and self._is_quorum(able | {context.node}):
             # Otherwise nobody could take over, and what still runs there must keep running.
-            self._denied = {
+            expendable = {
                 node for node in cut_off if links.is_reported_released(node) or not is_indispensable(config, node)
             }
+            self._denied = expendable | {node for node in idle if self._blocks_groups(config, config.nodes[node])}
         self.notes = self._write_notes(config)
+
+    def _is_rejoining(self, member: Node) -> bool:
+        """Return whether a node is up in the log, but last said that it waits for admission.
+
+        Neither a lost heartbeat nor a new request ends that. Under packet loss, both happen every few seconds.
+        """
+        heartbeat = self._context.table.last(member.id)
+        return member.up and heartbeat is not None and heartbeat.phase is NodePhase.ASKING
+
+    def _blocks_groups(self, config: Config, member: Node) -> bool:
+        """Return whether a rejoining node holds groups under an admission that it has not read, and cannot give up."""
+        heartbeat = self._context.table.last(member.id)
+        if heartbeat is None or heartbeat.boot != member.boot or heartbeat.incarnation == member.incarnation:
+            return False
+        return holds_movable_group(config, member.id)
 
     def allows_vote_change(self, config: Config, change: SetVoter) -> bool:
         """Return whether every member would keep its lease over the links that work."""

@@ -1,4 +1,4 @@
-"""Members that keep running although they cannot use the log, because excluding them would only cause an outage."""
+"""Whether excluding a member that cannot use the log would help its groups, or only cause an outage."""
 
 from __future__ import annotations
 
@@ -24,8 +24,22 @@ def is_indispensable(
         if not states or group.instance_of is not None:
             continue
         online = states == {ResourceState.ONLINE} and group.move is None
-        if all(rejection(config, resources, other) for other in config.nodes if other != node):
+        if not _has_other_host(config, resources, node):
             serves_alone |= online
         elif not online or any(resource.in_step for resource in resources):
             return False
     return serves_alone
+
+
+def holds_movable_group(config: Config, node: NodeId) -> bool:
+    """Return whether the node owns a group that should be online, and that another node could take."""
+    for group in config.groups_owned_by(node):
+        resources = list(config.resources_of(group.id))
+        is_wanted = any(resource.persistent_state for resource in resources)
+        if is_wanted and group.instance_of is None and _has_other_host(config, resources, node):
+            return True
+    return False
+
+
+def _has_other_host(config: Config, resources: list[Resource], node: NodeId) -> bool:
+    return any(not rejection(config, resources, other) for other in config.nodes if other != node)

@@ -142,6 +142,45 @@ def withdrawal_counts_although_its_fault_has_ended():
             world.run_until(lambda: world.online_on(group), limit_ms=1_000)
 
 
+def suspend_owner_whose_connections_deliver_nothing(world):
+    """Under packet loss a connection can work too briefly to deliver anything, yet too often to count as failed."""
+    network, send = world.network, world.network.send
+    network.send = lambda sender, receiver, frame: None if receiver == 2 else send(sender, receiver, frame)
+    network.cut_datagrams = {(1, 2), (3, 2)}
+    world.run_until(lambda: world.node("n2").core.phase is not NodePhase.MEMBER)
+    network.cut_datagrams = set()
+    world.run_until(lambda: world.config.nodes[2].incarnation == 2)
+
+
+def lose_heartbeats_of_the_owner(world, loss):
+    datagram = world.network.datagram
+
+    def lossy(sender, receiver, *rest):
+        if 2 not in (sender, receiver) or world.random.random() >= loss:
+            datagram(sender, receiver, *rest)
+
+    world.network.datagram = lossy
+
+
+def owner_that_cannot_read_its_admission_is_replaced(seed=1, loss=0.0):
+    with World(nodes=3, seed=seed, log="raft") as world:
+        group = serving_follower(world)
+        suspend_owner_whose_connections_deliver_nothing(world)
+        assert world.config.groups[group].owner == 2
+        lose_heartbeats_of_the_owner(world, loss)
+        world.run_until(lambda: world.online_on(group) in ("n1", "n3"), limit_ms=8_000)
+
+
+def slow_reader_keeps_a_group_that_nobody_else_can_take():
+    with World(nodes=3, seed=1, log="raft") as world:
+        serving_follower(world)
+        for node in (1, 3):
+            assert world.do(RemovePossibleOwner(resource=world.resource("web app"), node=node)) is None
+        suspend_owner_whose_connections_deliver_nothing(world)
+        world.run_for(8_000)
+        assert world.config.nodes[2].up
+
+
 _coordinate = LinkSupervisor.coordinate
 _hand_over = LinkSupervisor._hand_over
 
@@ -181,6 +220,14 @@ MUTATIONS = {
     "a withdrawal is announced only while its fault lasts": (
         (HealthSupervisor, "announced_fault", HealthSupervisor.fault),
         withdrawal_counts_although_its_fault_has_ended,
+    ),
+    "an unread admission holds groups": (
+        (links_module, "holds_movable_group", lambda *_: False),
+        owner_that_cannot_read_its_admission_is_replaced,
+    ),
+    "a slow reader is excluded for nothing": (
+        (links_module, "holds_movable_group", lambda *_: True),
+        slow_reader_keeps_a_group_that_nobody_else_can_take,
     ),
     "no probation": ((Probation, "waiting", lambda *_: set()), flapping_node_stays_out),
     "excluded without a successor": (
@@ -253,6 +300,11 @@ def test_the_role_of_coordinator_does_not_circle_among_slow_disks(no_udp, slow_d
 )
 def test_the_quorum_disk_does_not_circle_among_nodes_that_cannot_serve(cut):
     endure(Case(nodes=4, quorum="disk-leases", cut=cut))
+
+
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_lost_heartbeats_do_not_prolong_the_wait_for_an_owner_that_cannot_rejoin(seed):
+    owner_that_cannot_read_its_admission_is_replaced(seed, loss=0.3)
 
 
 def test_a_full_disk_stops_no_group_that_could_run_nowhere_else():
