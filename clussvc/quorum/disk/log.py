@@ -11,8 +11,8 @@ actions. This module connects the parts:
 
 Invariants:
 
-* An entry is applied, acknowledged and replicated only after the device has reported it durable, and only if the disk
-  lease is valid at that moment. The outcome of any other written entry is unknown.
+* An entry is applied, acknowledged and replicated only after the device has reported it durable, a later read has shown
+  no later epoch, and only if the disk lease is still valid. The outcome of any other written entry is unknown.
 * A disk lease starts when the slot write is issued. It counts only after a later read has shown no election for a later
   epoch.
 * A log is continued only after it has been read to its end. A damaged log is never taken over.

@@ -10,6 +10,7 @@ States::
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -44,6 +45,7 @@ from clussvc.quorum.disk.tasks import (
     WRITING,
     DiskContext,
     DiskOutbox,
+    Request,
     Task,
     TaskScheduler,
     Withdrawn,
@@ -357,9 +359,33 @@ class DiskOwner:
     # --- owning -----------------------------------------------------------------------------------------------------
 
     def _append(self) -> Task:
-        yield from self.writer.append()
+        yield from self.writer.append(self._still_owns)
         if self._applied.retired:
             self.retire()
+
+    def _still_owns(self) -> Generator[Request, bytes, bool]:
+        """Read the slots, and end the ownership unless every later owner will find what this node has written.
+
+        The disk lease does not prove that, because the clock of a paused virtual machine may have stopped.
+        """
+        while True:
+            try:
+                slots = yield from self._slots.read(self._slots_in_use)
+                break
+            except DiskFailed as failure:
+                if failure.code == CONFLICT:
+                    raise
+            except ClusterError as error:
+                self.lose(error.message)
+                raise
+        return not self._lose_if_overtaken(slots, self._lease.epoch)
+
+    def _lose_if_overtaken(self, slots: arbitration.Slots, epoch: int) -> bool:
+        if not self._is_overtaken(slots, epoch):
+            return False
+        self._rival = None
+        self.lose("another node is taking over the quorum disk because it did not see this node renew its disk lease")
+        return True
 
     def _renew(self) -> Task:
         """Renew the disk lease: write this node's slot, then read the others."""
@@ -381,11 +407,7 @@ class DiskOwner:
             if failure.code == "device-lost":
                 self._next_renew_ms = self._context.now_ms + RETRY_MS
             raise
-        if self._is_overtaken(slots, epoch):
-            self._rival = None
-            self.lose(
-                "another node is taking over the quorum disk because it did not see this node renew its disk lease"
-            )
+        if self._lose_if_overtaken(slots, epoch):
             return
         if had_rival:
             self._stop_for_rival()

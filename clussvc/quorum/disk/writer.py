@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import replace
 
 from clussvc.model.errors import ClusterError
@@ -100,8 +100,11 @@ class DiskLogWriter:
             return mine
         return replace(mine, log=replace(self._location, tail=self._position, tail_index=self._applied.index))
 
-    def append(self) -> Task:
-        """Append the queued commands as one batch. If the log is full, compact it instead."""
+    def append(self, still_owns: Callable[[], Generator[Request, bytes, bool]]) -> Task:
+        """Append the queued commands as one batch. If the log is full, compact it instead.
+
+        ``still_owns`` is asked once the batch is durable. It ends the ownership before it returns False.
+        """
         assert self._location is not None
         commands: list[bytes] = []
         for waiting in self._queue:
@@ -117,6 +120,8 @@ class DiskLogWriter:
         data = layout.encode_batch(self._location, self._position, first, commands)
         start = layout.area_start(self._block, self._location.area) + self._location.log_start + self._position
         yield from self._retry(Write(sector=start, data=data))
+        if not (yield from still_owns()):
+            return
         # The disk lease was checked when the reply arrived. Had it expired, this task would have been canceled.
         assert self._lease.role is DiskRole.OWNER
         self._unchecked += _checksums(data)

@@ -19,6 +19,7 @@ from clussvc.membership.links.matrix import LinkMatrix
 from clussvc.membership.links.working_set import FailingConnections, Probation
 from clussvc.model.settings import auto_timing
 from clussvc.model.states import NodePhase
+from clussvc.quorum.disk.owner import DiskOwner
 from tests.simulation.availability.cases import Case, both_ways, enumerated, patterns
 from tests.simulation.availability.check import run_case
 from tests.simulation.checker import Violation
@@ -191,7 +192,16 @@ def _deny_regardless(links, config, **arguments):
     links.notes = links._write_notes(config)
 
 
+def _trust_the_disk_lease(_owner):
+    yield from ()
+    return True
+
+
 MUTATIONS = {
+    "a resumed owner of the quorum disk trusts its clock": (
+        (DiskOwner, "_still_owns", _trust_the_disk_lease),
+        partial(endure, Case(nodes=5, quorum="disk-leases", profile="vm", seed=387, no_udp=((5, 3),), paused=(1,))),
+    ),
     "no handover": (
         (LinkSupervisor, "_hand_over", lambda *_: False),
         partial(endure, Case(nodes=3, cut=both_ways((1, 2)))),

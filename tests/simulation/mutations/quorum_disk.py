@@ -4,7 +4,7 @@ These weaknesses were tried, but cause no violation because another safeguard al
 
 * Reservations are not taken. Safety then depends on slots and log areas, as on a disk without reservations.
 * The owner does not check for disk elections. No node starts one until the owner's slot has stopped changing, and by
-  then its disk lease has expired.
+  then its disk lease has expired. Only a stopped clock defeats that; see ``tests.simulation.availability``.
 * The owner's grants, or its own earlier leases, outlast its disk lease. Its log reports the loss of the disk at that
   moment, and it drops both.
 """
