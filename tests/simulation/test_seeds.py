@@ -15,6 +15,7 @@ import pytest
 
 from clussvc.model.settings import WAN
 from tests.simulation.faults.steps import DISK_KINDS, HEALTH_KINDS, KINDS, OUTAGE_KINDS, WITNESS_KINDS, Step
+from tests.simulation.mutations.quorum_disk import draw_disk_copies
 from tests.simulation.run import (
     AGED_FROM,
     AUTO_FROM,
@@ -108,6 +109,10 @@ def test_regression_seed_passes(seed: int) -> None:
 @pytest.mark.parametrize(("number", "log"), [(1, "raft"), (2, "disk-leases"), (3, "witness")])
 def test_scenario_passes_while_counters_and_clocks_reach_their_limits(number: int, log: str) -> None:
     assert_passed(run_scenario(draw_scenario(AGED_FROM + number, nodes=3 if log == "raft" else 2, log=log)))
+
+
+def test_a_group_resumes_after_two_owners_of_the_quorum_disk_have_met() -> None:
+    assert_passed(run_scenario(draw_disk_copies(7001)))
 
 
 @pytest.mark.parametrize("log", ["disk-reservations", "disk-leases"])

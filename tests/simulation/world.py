@@ -1074,6 +1074,7 @@ class World:
             starting=lambda monitor, resource, epoch: (
                 None if machine.forked else self.checker.starts(machine, resource, epoch)
             ),
+            forked=lambda: machine.forked,
             report=lambda monitor, report: self._monitor_reported(machine, generation, monitor, report),
             fence=lambda why: self._fence(machine, why),
             budget_ms=lambda: self.timing.release_budget_ms,

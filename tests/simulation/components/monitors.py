@@ -103,6 +103,7 @@ class MonitorEnvironment:
     behaviour: Behaviour
     stopping: Callable[[ResourceId], None]
     starting: Callable[[str, ResourceId, int], None]
+    forked: Callable[[], bool]
     report: Callable[[str, MonitorReport], None]
     fence: Callable[[str], None]
     """Self-fences the machine. Called when resources do not stop within the release budget."""
@@ -451,7 +452,10 @@ class SimMonitor:
         environment = self._environment
         assert resource not in self.suspended, f"{resource} is started while it is suspended"
         environment.starting(self.name, resource, command.epoch)
-        environment.behaviour.data.started(environment.node, resource, self.opened[resource], command.epoch)
+        group = self.opened[resource]
+        environment.behaviour.data.started(
+            environment.node, resource, group, command.epoch, forked=environment.forked()
+        )
         self._broken.discard(resource)
         self.resumed.discard(resource)
         current = self._under_way(resource)

@@ -21,6 +21,8 @@ class Run:
     group: GroupId
     epoch: int
     number: int
+    forked: bool
+    """Whether the node was cut off with its own copy of the quorum disk, so that no other could know of this run."""
 
 
 class SharedData:
@@ -32,14 +34,19 @@ class SharedData:
         self.resumes = self.terminations = 0
         """The number of suspended resources that were resumed, and that were terminated."""
 
-    def started(self, node: NodeId, resource: ResourceId, group: GroupId, epoch: int) -> None:
+    def started(self, node: NodeId, resource: ResourceId, group: GroupId, epoch: int, *, forked: bool) -> None:
         """Record a start."""
-        self._runs.setdefault(resource, {})[node] = Run(node=node, group=group, epoch=epoch, number=next(self._numbers))
+        run = Run(node=node, group=group, epoch=epoch, number=next(self._numbers), forked=forked)
+        self._runs.setdefault(resource, {})[node] = run
 
     def acts(self, node: NodeId, resource: ResourceId, action: str) -> None:
         """Check an action of a resource that was suspended."""
         mine = self._runs[resource][node]
         for other in self._runs[resource].values():
             # A late start under an older epoch is possible only outside the assumptions, and other rules check that.
-            if other.number > mine.number and (other.epoch > mine.epoch or other.group != mine.group):
+            if (
+                other.number > mine.number
+                and not other.forked
+                and (other.epoch > mine.epoch or other.group != mine.group)
+            ):
                 raise Violation("stale resume", f"{resource} on n{node} {action} after n{other.node} has started it")
