@@ -6,7 +6,7 @@ It samples the monitors of all machines, and evaluates two rules:
   or offline that runs. A member may be behind by the time that the cluster needs to notice and log a change. A node
   without quorum gets no such allowance for showing something as online.
 * **true history**: at the end of a run, the outages that the history yields match the times in which each group did not
-  run, within the uncertainty that they state.
+  run, within the uncertainty that they state. A pause in which the owner keeps its lease is no outage of the group.
 
 Events get the true time of their proposal, because some faults set wall clocks wrong by months.
 """
@@ -60,6 +60,7 @@ class _Sample:
     """The nodes whose proposals cannot reach the log in time, because of their disk or the leader's blocked port."""
     blocked: frozenset[NodeId]
     """The nodes whose own port is blocked. They may not learn who leads the log, and then cannot report either."""
+    paused: frozenset[NodeId]
 
 
 class StatusChecker:
@@ -131,8 +132,11 @@ class StatusChecker:
             or (each.id, world.leader) in world.network.closed
         )
         blocked = frozenset(receiver for _, receiver in world.network.closed)
+        paused = frozenset(each.id for each in world.nodes.values() if each.suspended)
         self._samples.append(
-            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, blocked)
+            _Sample(
+                world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, blocked, paused
+            )
         )
         self._longest_detection_ms = max(self._longest_detection_ms, world.timing.down_after_ms())
         turn, rest = divmod(len(self._samples), SAMPLES_PER_STATUS)
@@ -181,13 +185,13 @@ class StatusChecker:
     def _check_group(self, group: Group, final: set[ResourceId], history: GroupHistory) -> None:
         limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms
         wrong, since_ms = "", 0
-        unrecordable_ms = set(self._unrecordable_ms(history))
+        excused_ms = {*self._unrecordable_ms(history), *self._tolerated_pause_ms(group)}
         for sample in self._samples:
             # The group may have had further resources, which were deleted later.
             resources = final | {each.id for each in sample.config.resources.values() if each.group == group.id}
             running = len(resources & sample.serving.keys())
             claim = _claim(history, sample.at_ms) if running in (0, len(resources)) else ""
-            if not running and sample.at_ms in unrecordable_ms:
+            if not running and sample.at_ms in excused_ms:
                 claim = ""
             hosts = (node for each in resources for node in sample.serving.get(each, ()))
             reportable = sample.reportable and sample.cannot_report.isdisjoint(hosts)
@@ -210,6 +214,26 @@ class StatusChecker:
                 if outage.cause.object not in (node.name for node in sample.config.nodes.values() if node.id in muted):
                     break
                 yield sample.at_ms
+
+    def _tolerated_pause_ms(self, group: Group) -> Iterator[int]:
+        """Yield the times at which the group's owner was paused, if it then ran the group again without a new start."""
+        pause: list[_Sample] = []
+        for sample in (each for each in self._samples if group.id in each.config.groups):
+            current = sample.config.groups[group.id]
+            if current.owner in sample.paused:
+                pause.append(sample)
+                continue
+            runs = any(each.id in sample.serving for each in sample.config.resources_of(group.id))
+            if runs and current.owner in sample.in_touch:
+                yield from (each.at_ms for each in pause if _tenure(each, group) == _tenure(sample, group))
+            if not runs or current.owner in sample.in_touch:
+                pause = []
+
+
+def _tenure(sample: _Sample, group: Group) -> tuple[NodeId, int, int]:
+    """Return the group's owner, its incarnation and the group's epoch."""
+    current = sample.config.groups[group.id]
+    return current.owner, sample.config.nodes[current.owner].incarnation, current.epoch
 
 
 def _counts_as_member(machine: Machine) -> bool:

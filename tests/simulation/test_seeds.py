@@ -78,6 +78,8 @@ STATUS_REGRESSIONS = (
     55_335_141,
     # Resources failed on a node whose port was closed, and which lost quorum before it could report them.
     46_911_037,
+    # The owner was paused for 4 s and kept its lease, which the history lists as an incident of the node.
+    54_453_319,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
