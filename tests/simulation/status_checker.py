@@ -185,7 +185,9 @@ class StatusChecker:
     def _check_group(self, group: Group, final: set[ResourceId], history: GroupHistory) -> None:
         limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms
         wrong, since_ms = "", 0
-        excused_ms = {*self._unrecordable_ms(history), *self._tolerated_pause_ms(group)}
+        excused_ms = set(self._unrecordable_ms(history))
+        excused_ms.update(self._tolerated_pause_ms(group))
+        excused_ms.update(self._unfinished_stop_ms(group, history))
         for sample in self._samples:
             # The group may have had further resources, which were deleted later.
             resources = final | {each.id for each in sample.config.resources.values() if each.group == group.id}
@@ -212,6 +214,15 @@ class StatusChecker:
             for sample in (each for each in reversed(self._samples) if each.at_ms < outage.began_ms):
                 muted = sample.cannot_report | sample.blocked
                 if outage.cause.object not in (node.name for node in sample.config.nodes.values() if node.id in muted):
+                    break
+                yield sample.at_ms
+
+    def _unfinished_stop_ms(self, group: Group, history: GroupHistory) -> Iterator[int]:
+        """Yield the times of a stop that was still in progress when the group was taken offline. No event dates it."""
+        for offline_ms in history.switched_ms[1::2]:
+            for sample in (each for each in reversed(self._samples) if each.at_ms < offline_ms):
+                resources = (each for each in sample.config.resources.values() if each.group == group.id)
+                if not any(each.state is ResourceState.OFFLINE_PENDING for each in resources):
                     break
                 yield sample.at_ms
 

@@ -133,6 +133,10 @@ def test_status_and_history_are_true(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed, log="ordered")))
 
 
+def test_group_is_taken_offline_while_its_resource_ignores_a_stop_request() -> None:
+    assert_passed(run_scenario(draw_scenario(33_169_948)))
+
+
 def test_owner_with_a_disk_lease_shorter_than_a_heartbeat_grants_leases() -> None:
     assert_passed(run_scenario(draw_scenario(20_050_173, nodes=2, log="disk-leases")))
 
