@@ -24,7 +24,7 @@ class Observer:
     def missing(self, recorders: Sequence[str]) -> str:
         """Return why the cluster has not recovered, or an empty string if it has.
 
-        It has recovered when all nodes are up and members, and these groups are online.
+        It has recovered when all nodes are up and members, these groups are online, and each database can fail over.
         """
         for node in self._sockets:
             try:
@@ -47,6 +47,10 @@ class Observer:
             wanted = group["name"] in recorders
             if group["node"] == "(none)" or group["moving"] or (wanted and group["state"] != "Online"):
                 return f"it sees group {group['name']} as {group['state']} on {group['node']} ({group['because']})"
+        for resource in self._call(node, "Resource", "status"):
+            # Without a replica in sync, the next fault may rightly keep the database down.
+            if len(resource.get("in_step", ())) == 1:
+                return f"it sees no replica in sync with {resource['name']}"
         return ""
 
     def describe(self, node: str) -> str:
