@@ -15,6 +15,7 @@ from clussvc.global_update import updates
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
+from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.records import NOBODY
 from clussvc.model.reports import Report
 from clussvc.model.states import HealthFault
@@ -46,10 +47,20 @@ def space_shortage(context: NodeContext, own: HealthFault) -> frozenset[NodeId]:
     config, faults = context.config, disk_faults(context, own)
     if config is None or not faults:
         return frozenset()
-    silences = {peer: context.table.silent_ms(peer, context.now_ms) for peer in context.table.peers}
-    heard = {peer for peer, ms in silences.items() if ms is not None and ms <= context.timing.lease_ms} | {context.node}
+    heard = {peer for peer in context.table.peers if _is_heard(context, config, peer)} | {context.node}
     enough = are_enough_writers(config, heard - faults.keys(), context.coordinator)
     return frozenset(() if enough else (node for node in heard if faults.get(node) is HealthFault.UNWRITABLE))
+
+
+def _is_heard(context: NodeContext, config: Config, peer: NodeId) -> bool:
+    heartbeat = context.table.last(peer)
+    silent_ms = context.table.silent_ms(peer, context.now_ms)
+    if heartbeat is None or silent_ms is None:
+        return False
+    if heartbeat.voters_version < config.timing_version:
+        # The peer may still send at the interval of a slower profile.
+        return silent_ms <= slowest_silence_ms(config.quorum, config.longest_lease_ms)
+    return silent_ms <= context.timing.lease_ms
 
 
 def are_enough_writers(config: Config, writable: Set[NodeId], coordinator: NodeId | None) -> bool:
