@@ -137,6 +137,14 @@ def test_group_is_taken_offline_while_its_resource_ignores_a_stop_request() -> N
     assert_passed(run_scenario(draw_scenario(33_169_948)))
 
 
+def test_failure_is_reported_only_after_the_failover_that_it_caused() -> None:
+    assert_passed(run_scenario(draw_scenario(45_312_503)))
+
+
+def test_node_with_a_full_disk_stays_out_while_the_others_change_to_a_faster_profile() -> None:
+    assert_passed(run_scenario(draw_scenario(18_174_181)))
+
+
 def test_owner_with_a_disk_lease_shorter_than_a_heartbeat_grants_leases() -> None:
     assert_passed(run_scenario(draw_scenario(20_050_173, nodes=2, log="disk-leases")))
 

@@ -297,8 +297,9 @@ class GroupHistory:
                 self.online.add(record.object)
                 missing.discard(record.object)
             case "resource.failed" if self.owner == record.node or not (self.owner or self.placed or self.outages):
-                # The condition skips a late report from a former owner.
                 self._mark_down(entry, {record.object}, self._onset_of_failure(record))
+            case "resource.failed":
+                self._backdate_outage(entry)
             case "resource.offline":
                 self._mark_down(entry, {record.object} & self.online, None)
             case name if name in _REMOVALS:
@@ -333,6 +334,26 @@ class GroupHistory:
             outage.restarted_ms = at_ms - delay_of(record.because)
         elif outage.cause.name in LOSSES and outage.cause.object == record.node:
             self.online |= set(self.outages.pop().missing_resources)
+
+    def _backdate_outage(self, failure: HistoryEntry) -> None:
+        """Begin the last outage at a failure that a former owner could report only after the group had left it."""
+        if not self.outages:
+            return
+        outage = self.outages[-1]
+        failed_ms = failure.at_ms - reported_late_ms(failure.record)
+        previous_end_ms = self.outages[-2].ended_ms if len(self.outages) > 1 else None
+        served_from_ms = max([previous_end_ms or 0, *self.switched_ms[::2]])
+        if not served_from_ms <= failed_ms < outage.began_ms:
+            return
+        added_ms = outage.began_ms - failed_ms
+        outage.failed_ms = None  # No part of it was planned.
+        outage.onset = replace(
+            outage.onset,
+            earlier_ms=outage.onset.earlier_ms + added_ms,
+            # The resource may have been restarted in between.
+            uncertainty_ms=outage.onset.uncertainty_ms + added_ms,
+            planned=False,
+        )
 
     def _track_unconfirmed(self, record: Record) -> None:
         """Count a resource as lost with its owner if its stop was withdrawn before the owner had acted on it."""

@@ -150,6 +150,26 @@ def test_any_node_that_lost_quorum_can_date_the_loss_of_the_owner():
     assert (outage.began_ms, outage.onset.uncertainty_ms) == (438_000, 2_000)
 
 
+@pytest.mark.parametrize(
+    ("late_s", "began_s", "planned"),
+    [(7, 96, False), (1, 100, True), (60, 100, True)],
+    ids=["before the move", "during the move", "before the previous outage ended"],
+)
+def test_a_failure_that_the_former_owner_reports_late_dates_the_outage(late_s, began_s, planned):
+    entries = history(
+        (50, "resource.failed", "App"),
+        (51, "resource.online", "App"),
+        (100, "group.moving", "WEB"),
+        (101, "group.released", "WEB"),
+        (101, "group.moved", "WEB", "", "B"),
+        (102, "resource.online", "App", "", "B"),
+        (103, "resource.failed", "App", f"its process ended; reported {late_s} s later"),
+    )
+    _, outage = EventIndex(entries).history("WEB", ["App"]).outages
+    assert (outage.began_ms, outage.ended_ms, outage.planned) == (1_000 * began_s, 102_000, planned)
+    assert outage.onset.uncertainty_ms == 1_000 * (100 - began_s)
+
+
 def test_a_command_that_is_committed_late_does_not_end_the_service_before_it_began():
     *entries, command = history((11, "group.wanted_offline", "WEB"))
     index = EventIndex([*entries, replace(command, at_ms=8_000)])
