@@ -57,9 +57,10 @@ class _Sample:
     while its service and monitor are both stopped.
     """
     cannot_report: frozenset[NodeId]
-    """The nodes whose proposals cannot reach the log in time, because of their disk or the leader's blocked port."""
-    blocked: frozenset[NodeId]
-    """The nodes whose own port is blocked. They may not learn who leads the log, and then cannot report either."""
+    """The nodes whose proposals cannot reach the log in time, because of their disk or a blocked port.
+
+    That is the leader's port, or their own, which may keep them from learning who leads the log.
+    """
     paused: frozenset[NodeId]
 
 
@@ -130,13 +131,11 @@ class StatusChecker:
             or each.disk.full
             or each.disk.stalled_until_us > world.scheduler.now_us
             or (each.id, world.leader) in world.network.closed
+            or (world.leader, each.id) in world.network.closed
         )
-        blocked = frozenset(receiver for _, receiver in world.network.closed)
         paused = frozenset(each.id for each in world.nodes.values() if each.suspended)
         self._samples.append(
-            _Sample(
-                world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, blocked, paused
-            )
+            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, paused)
         )
         self._longest_detection_ms = max(self._longest_detection_ms, world.timing.down_after_ms())
         turn, rest = divmod(len(self._samples), SAMPLES_PER_STATUS)
@@ -212,8 +211,8 @@ class StatusChecker:
         """Yield the times from which an owner could not report until it was lost. Its failures are never recorded."""
         for outage in (each for each in history.outages if each.cause.name in LOSSES):
             for sample in (each for each in reversed(self._samples) if each.at_ms < outage.began_ms):
-                muted = sample.cannot_report | sample.blocked
-                if outage.cause.object not in (node.name for node in sample.config.nodes.values() if node.id in muted):
+                muted = (node.name for node in sample.config.nodes.values() if node.id in sample.cannot_report)
+                if outage.cause.object not in muted:
                     break
                 yield sample.at_ms
 

@@ -80,6 +80,8 @@ STATUS_REGRESSIONS = (
     46_911_037,
     # The owner was paused for 4 s and kept its lease, which the history lists as an incident of the node.
     54_453_319,
+    # The owner's port was closed just after its restart, so it knew no leader and could not report a start.
+    28_932_221,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
