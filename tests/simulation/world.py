@@ -489,6 +489,8 @@ class World:
         )
         if restart_state is not None:
             machine.core.resume(restart_state)
+        if config is not None:
+            self.checker.config_applied(machine)
         if self._ageing is not None and restart_state is None:
             sent = self._ageing.heartbeats_sent(self.timing)
         machine.heartbeats = self._make_heartbeats(machine, sent)
