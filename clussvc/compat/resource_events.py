@@ -31,8 +31,18 @@ def group_joined(record: Record) -> str:
 
 
 def affected_resources(record: Record) -> set[str]:
-    """Return the event's resource, and those that moved with it."""
+    """Return the event's resource, and those that moved or were taken offline with it."""
+    if record.name == "resource.wanted_offline":
+        return {record.object, *_dependents(record)}
     return {record.object, *(_move(record)[2] if record.name == MOVED else ())}
+
+
+def _dependents(record: Record) -> list[str]:
+    if record.changes:
+        return [change.object for change in record.changes]
+    # No values are recorded for an instance.
+    match = re.search(r", with its dependents \((.*)\)$", _unsigned(record))
+    return match[1].split(", ") if match else []
 
 
 def _move(record: Record) -> tuple[str, str, list[str]]:

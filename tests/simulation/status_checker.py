@@ -6,7 +6,8 @@ It samples the monitors of all machines, and evaluates two rules:
   or offline that runs. A member may be behind by the time that the cluster needs to notice and log a change. A node
   without quorum gets no such allowance for showing something as online.
 * **true history**: at the end of a run, the outages that the history yields match the times in which each group did not
-  run, within the uncertainty that they state. A pause in which the owner keeps its lease is no outage of the group.
+  run, within the uncertainty that they state. A pause in which the owner keeps its lease is no outage of the group, and
+  neither is the time for which it was taken offline.
 
 Events get the true time of their proposal, because some faults set wall clocks wrong by months.
 """
@@ -180,6 +181,7 @@ class StatusChecker:
             if not group.parallel and changed.isdisjoint((*index.names("group", [group.name]), *names)):
                 history = index.history(group.name, names, instance=group.instance)
                 self._check_group(group, {each.id for each in resources}, history)
+                self._check_offline_periods(group, history)
 
     def _check_group(self, group: Group, final: set[ResourceId], history: GroupHistory) -> None:
         limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms
@@ -206,6 +208,23 @@ class StatusChecker:
                     f"group {group.name} counts as {wrong} from {since_ms} to {sample.at_ms} ms; {truth}",
                 )
         self._world.checker.counts["outages"] += len(history.outages)
+
+    def _check_offline_periods(self, group: Group, history: GroupHistory) -> None:
+        """Check that the time for which a group was taken offline is no outage."""
+        since_ms = None
+        for sample in self._samples:
+            current = sample.config.groups.get(group.id)
+            resources = [each for each in sample.config.resources.values() if each.group == group.id]
+            is_wanted = current is None or current.persistent_state or any(e.persistent_state for e in resources)
+            if is_wanted or _claim(history, sample.at_ms) != "down":
+                since_ms = None
+            elif since_ms is None:
+                since_ms = sample.at_ms
+            elif sample.at_ms - since_ms > HISTORY_DELAY_MS:
+                raise Violation(
+                    "true history",
+                    f"group {group.name} counts as down from {since_ms} to {sample.at_ms} ms; it was taken offline",
+                )
 
     def _unrecordable_ms(self, history: GroupHistory) -> Iterator[int]:
         """Yield the times from which an owner could not report until it was lost. Its failures are never recorded."""

@@ -143,6 +143,14 @@ def test_failure_is_reported_only_after_the_failover_that_it_caused() -> None:
     assert_passed(run_scenario(draw_scenario(45_312_503)))
 
 
+def test_parallel_group_is_taken_offline_while_an_owner_cannot_report() -> None:
+    assert_passed(run_scenario(draw_scenario(10_487_179)))
+
+
+def test_node_starts_with_a_slower_profile_than_it_had_read_before_a_power_loss() -> None:
+    assert_passed(run_scenario(draw_scenario(76_368_886)))
+
+
 def test_node_with_a_full_disk_stays_out_while_the_others_change_to_a_faster_profile() -> None:
     assert_passed(run_scenario(draw_scenario(18_174_181)))
 

@@ -22,6 +22,9 @@ from clussvc.model.records import GAP, HistoryEntry, Record
 KINDS: Final = ("group", "resource")
 _RENAMES: Final = ("group.renamed", "resource.renamed")
 _EVIDENCE: Final = frozenset((*_RENAMES, CREATED, MOVED, DELETED, STATE, GAP))
+_REQUESTS: Final = ("group.wanted_online", "group.wanted_offline", "resource.wanted_online", "resource.wanted_offline")
+_INHERITED: Final = frozenset((*_REQUESTS, DELETED, "resource.renamed"))
+"""The events of a parallel group and its resources that also apply to each instance."""
 _NOW: Final = 2**63
 
 Key = tuple[str, str]
@@ -54,9 +57,9 @@ class Members:
     def _covers(self, key: Key, cursor: int) -> bool:
         return bisect_left(self.periods.get(key, ()), cursor) % 2 == 1
 
-    def inherited_names(self) -> list[str]:
-        """Return the resources whose deletions and renames also apply to this instance."""
-        return [name for kind, name in self.periods if self.suffix and kind == "resource"]
+    def inherited_names(self, kind: str) -> list[str]:
+        """Return the names of the parallel group, or of its resources, if this is an instance."""
+        return [name for known, name in self.periods if self.suffix and known == kind]
 
     def select(self, entries: list[HistoryEntry]) -> list[HistoryEntry]:
         """Drop the events of the times in which the group's names belonged to others."""
@@ -70,13 +73,15 @@ class Members:
             key = record.kind, record.object
             if record.kind not in KINDS or self.has(key, entry.cursor):
                 yield entry
-            elif record.name in (DELETED, "resource.renamed") and self._covers(key, entry.cursor):
+            elif record.name in _INHERITED and self._covers(key, entry.cursor):
                 yield replace(entry, record=self._for_instance(record))
 
     def _for_instance(self, record: Record) -> Record:
         name = record.object + self.suffix
         renames = (f"The resource {old}{self.suffix} was renamed to {name}." for old in former_names(record))
-        return replace(record, object=name, message=next(renames, record.message), changes=())
+        stopped = record.changes if record.name == "resource.wanted_offline" else ()
+        changes = tuple(replace(change, object=change.object + self.suffix) for change in stopped)
+        return replace(record, object=name, message=next(renames, record.message), changes=changes)
 
 
 class Membership:

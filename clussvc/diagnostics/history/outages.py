@@ -364,7 +364,7 @@ class GroupHistory:
         elif record.name == "group.wanted_offline":
             self._unconfirmed |= self.online
         elif record.name == "resource.wanted_offline":
-            self._unconfirmed |= self.online & {record.object, *(change.object for change in record.changes)}
+            self._unconfirmed |= self.online & affected_resources(record)
         elif record.name in ("group.released", "group.moved"):
             self._unconfirmed.clear()
         elif record.name in LOSSES:
@@ -378,7 +378,7 @@ class GroupHistory:
             case "group.wanted_offline":
                 self._stopped = dict.fromkeys(self._resources, False)
             case "resource.wanted_offline":
-                self._stopped |= dict.fromkeys((record.object, *(each.object for each in record.changes)), False)
+                self._stopped |= dict.fromkeys(affected_resources(record), False)
             case "resource.deleted":
                 self._stopped.pop(record.object, None)
             case "group.online":
@@ -576,9 +576,9 @@ class EventIndex:
         members = self._membership.members(group, resources, instance)
         names = members.names("group")
         resources = members.names("resource")
-        own = members.select(self.events_of("group", names))
+        own = members.select(self.events_of("group", [*names, *members.inherited_names("group")]))
         addresses = addresses_by_network(networks or {}, own, self._membership.renames)
-        own += members.select(self.events_of("resource", [*resources, *members.inherited_names()]))
+        own += members.select(self.events_of("resource", [*resources, *members.inherited_names("resource")]))
         own += self.events_of("network", addresses)
         nodes = {entry.record.node for entry in own}
         first_move = next((entry.record for entry in own if entry.record.name == "group.moved"), None)

@@ -118,6 +118,21 @@ def test_an_instance_keeps_the_outage_that_the_deletion_of_its_resource_ended(no
     assert 1_000 == node.figures()["unplanned_ms"] == node.figures("APP#1")["unplanned_ms"]
 
 
+@pytest.mark.parametrize(("kind", "name"), [("group", "APP"), ("resource", "app")])
+def test_a_parallel_group_that_is_taken_offline_has_no_outage(node, kind, name):
+    instance = replace(node.config.groups["APP"], id="APP#1", name="APP#1", instance_of="APP", instance=1)
+    node.config = replace(node.config, groups={**node.config.groups, "APP#1": instance})
+    resource = replace(node.config.resources["APP"], id="APP#1", name="app#1", group="APP#1")
+    node.config = replace(node.config, resources={**node.config.resources, "APP#1": resource})
+    node.log(("group.instance_added", "APP#1", ""), ("resource.online", "app#1", "NODE1"))
+    node.log((f"{kind}.wanted_offline", name, ""), ("resource.offline", "app#1", "NODE1"))
+    node.log((f"{kind}.wanted_online", name, ""), ("resource.online", "app#1", "NODE1"))
+    assert 0 == node.figures()["outages"] == node.figures("APP#1")["outages"]
+    assert not node.evidence.explain_group(instance, 0)[1:]
+    fail(node, "app#1")
+    assert 1 == node.figures()["outages"] == node.figures("APP#1")["outages"]
+
+
 def test_a_deleted_address_keeps_the_outage_of_its_network(node, monkeypatch):
     network = next(iter(node.config.all_networks))
     for module in (outages, states):

@@ -143,9 +143,8 @@ class ExcerptReader:
         nodes = self.names("node", [*(node.name for node in config.nodes.values()), *self._evicted_nodes])
         objects = (*names, *resources, *nodes, *networks, *self.names("cluster", [config.name]), "")
         addresses = client_networks(config, config.resources_of(group.id))
-        return Scope(
-            names, resources, addresses, object_filter([*objects, *members.inherited_names()]), members, self._renames
-        )
+        inherited = [*members.inherited_names("group"), *members.inherited_names("resource")]
+        return Scope(names, resources, addresses, object_filter([*objects, *inherited]), members, self._renames)
 
     @cached_property
     def _evicted_nodes(self) -> set[str]:

@@ -183,6 +183,21 @@ def test_reports_that_follow_a_request_to_stop_are_neither_service_nor_outage(re
     assert (found.outages, found.offline_ms) == (0, 910_000)
 
 
+def test_dependents_that_only_the_message_names_are_taken_offline_without_an_outage():
+    entries = history(
+        (10, "resource.online", "Disk"),
+        (
+            100,
+            "resource.wanted_offline",
+            "Disk",
+            "Resource Disk was requested to go offline, with its dependents (App).",
+        ),
+        (101, "resource.offline", "App"),
+        (102, "resource.offline", "Disk"),
+    )
+    assert not EventIndex(entries).history("WEB", ["App", "Disk"]).outages
+
+
 @pytest.mark.parametrize(
     "start",
     [
