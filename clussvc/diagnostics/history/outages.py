@@ -61,6 +61,8 @@ _LOOKAHEAD: Final = 1_000
 
 _DELETION_MS: Final = 60_000
 """A resource that is deleted this shortly before its group counts as deleted with it."""
+_CROSSED_MS: Final = 60_000
+"""A stop that follows a start this closely may answer a request that was made before the start was reported."""
 _NETWORK: Final = ""
 """What an outage is missing, beside resources, while clients cannot reach the group. No resource has this name."""
 FARM_HEALTH: Final = "nlb.health"
@@ -171,8 +173,10 @@ class GroupHistory:
         self._resources = resources
         self._stopped: dict[str, bool] = {}
         """The resources that were requested to go offline, and whether a later report shows them online."""
+        self._unrequested: set[str] = set()
+        """The resources that made the group online after such a request, without a request to start."""
         self._unconfirmed: set[str] = set()
-        """The resources that were online at such a request, and of which the owner has reported nothing since."""
+        """The resources that were online at a request to stop, and of which the owner has reported nothing since."""
         self._entries = entries
         self._networks = networks or {}
         self._network_of: dict[str, str] = {}
@@ -261,6 +265,7 @@ class GroupHistory:
         self.online.clear()
         self._plan.clear()
         self._stopped.clear()
+        self._unrequested.clear()
         self._unconfirmed.clear()
         self._cut_off.clear()
         self._lacks_state = True
@@ -279,12 +284,16 @@ class GroupHistory:
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
         self._track_unconfirmed(record)
+        if record.name == "resource.offline" and record.object in self._unrequested:
+            self._resume_stop(entry.at_ms)
         if record.name not in _STATES:
             self._track_deletion(entry)
             self._track_requests(record)
         elif record.object in self._stopped:
             # The owner sent this report before it read the request, or while it was stopping the resource.
             self._stopped[record.object] = record.name == "resource.online"
+            if record.name == "resource.online":
+                self._alive_ms = entry.at_ms
             return
         if (outage := self.open) is not None:
             outage.steps.append(entry)
@@ -383,10 +392,20 @@ class GroupHistory:
                 self._stopped.pop(record.object, None)
             case "group.online":
                 # Setting PersistentState starts a resource without a request in the history.
-                self.online |= {name for name, is_online in self._stopped.items() if is_online}
+                self._unrequested = {name for name, is_online in self._stopped.items() if is_online}
+                self.online |= self._unrequested
                 self._stopped = {}
             case name if name in _START_REQUESTS:
+                self._unrequested = set()
                 self._stopped = {}
+
+    def _resume_stop(self, at_ms: int) -> None:
+        """Treat a stop without another cause as the requested one, which the report of a start had crossed."""
+        if self._plan or self.open is not None or at_ms - self._alive_ms > _CROSSED_MS:
+            return
+        self.online -= self._unrequested
+        self._stopped |= dict.fromkeys(self._unrequested, False)
+        self._unrequested = set()
 
     def _track_service(self, entry: HistoryEntry) -> None:
         in_service, was_in_service = bool(self.online or self.open), bool(len(self.switched_ms) % 2)

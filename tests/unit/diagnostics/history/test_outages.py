@@ -183,6 +183,13 @@ def test_reports_that_follow_a_request_to_stop_are_neither_service_nor_outage(re
     assert (found.outages, found.offline_ms) == (0, 910_000)
 
 
+@pytest.mark.parametrize("request_", [("group.wanted_offline", "WEB"), ("resource.wanted_offline", "App")])
+def test_a_start_that_completes_after_a_request_to_stop_is_followed_by_no_outage(request_):
+    late = [(101, "resource.online", "App"), (101, "group.online", "WEB"), (102, "resource.offline", "App")]
+    found = figures(history((100, *request_), *late))
+    assert (found.outages, found.offline_ms) == (0, 909_000)
+
+
 def test_dependents_that_only_the_message_names_are_taken_offline_without_an_outage():
     entries = history(
         (10, "resource.online", "Disk"),
