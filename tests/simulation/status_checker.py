@@ -73,6 +73,8 @@ class StatusChecker:
         self.events: list[HistoryEntry] = []
         self._samples: list[_Sample] = []
         self._proposed_ms: dict[tuple[RequestId, int], int] = {}
+        self._start_requests_ms: list[range] = []
+        """For each request to start, the time from its arrival, by which it is dated, to its commit."""
         self._admitted_ms: dict[NodeId, int] = {}
         self.signs_of_life: dict[NodeId, OpenOutage | None] = {}
         self._next_ms: int | None = None
@@ -89,6 +91,8 @@ class StatusChecker:
         at_ms = self._proposed_ms.get((proposal.request, proposal.at_ms), self._world.now_ms)
         for record in records:
             self.events.append(HistoryEntry(cursor=len(self.events) + 1, at_ms=at_ms, record=record))
+            if record.name.endswith(".wanted_online"):
+                self._start_requests_ms.append(range(at_ms, self._world.now_ms + 1))
 
     def admitted(self, machine: Machine) -> None:
         """Note that a service has written its first sign of life as a member."""
@@ -216,7 +220,8 @@ class StatusChecker:
             current = sample.config.groups.get(group.id)
             resources = [each for each in sample.config.resources.values() if each.group == group.id]
             is_wanted = current is None or current.persistent_state or any(e.persistent_state for e in resources)
-            if is_wanted or _claim(history, sample.at_ms) != "down":
+            counts_as_down = not is_wanted and _claim(history, sample.at_ms) == "down"
+            if not counts_as_down or any(sample.at_ms in each for each in self._start_requests_ms):
                 since_ms = None
             elif since_ms is None:
                 since_ms = sample.at_ms

@@ -151,8 +151,9 @@ def test_node_starts_with_a_slower_profile_than_it_had_read_before_a_power_loss(
     assert_passed(run_scenario(draw_scenario(76_368_886)))
 
 
-def test_group_is_reported_online_after_it_was_taken_offline() -> None:
-    assert_passed(run_scenario(draw_scenario(37_933_798)))
+@pytest.mark.parametrize("seed", [37_933_798, 49_998_173], ids=["late report of a start", "lost owner"])
+def test_time_for_which_a_group_is_taken_offline_is_no_outage(seed: int) -> None:
+    assert_passed(run_scenario(draw_scenario(seed)))
 
 
 def test_node_with_a_full_disk_stays_out_while_the_others_change_to_a_faster_profile() -> None:

@@ -170,6 +170,8 @@ class GroupHistory:
         self._plan: list[HistoryEntry] = []
         self._alive_ms = 0
         """When a resource last came online."""
+        self._wanted_ms = 0
+        """When the group was last requested to start after it had been taken offline."""
         self._resources = resources
         self._stopped: dict[str, bool] = {}
         """The resources that were requested to go offline, and whether a later report shows them online."""
@@ -288,6 +290,8 @@ class GroupHistory:
             self._resume_stop(entry.at_ms)
         if record.name not in _STATES:
             self._track_deletion(entry)
+            if record.name in _START_REQUESTS and self._stopped and not (self.online or self.open):
+                self._wanted_ms = entry.at_ms
             self._track_requests(record)
         elif record.object in self._stopped:
             # The owner sent this report before it read the request, or while it was stopping the resource.
@@ -494,7 +498,7 @@ class GroupHistory:
     def _mark_down(self, entry: HistoryEntry, resources: set[str], onset: Onset | None) -> None:
         """Add resources to the current outage, or begin one. ``onset`` is None if the event is no failure in itself."""
         if resources and self.open is None:
-            self.outages.append(self._begin(entry, onset))
+            self.outages.append(_not_before(self._begin(entry, onset), min(self._wanted_ms, entry.at_ms)))
         elif self.open is None:
             return
         outage = self.outages[-1]
@@ -534,14 +538,21 @@ class GroupHistory:
             doubt_ms = max(0, entry.at_ms - plan.at_ms - later_ms) if _follows_failure(plan.record) else 0
             onset = Onset(earlier_ms=-later_ms, uncertainty_ms=doubt_ms, planned=planned, at_least=forced)
             return Outage([plan, entry], onset=onset)
-        onset = onset or Onset()
-        if onset.reports or entry.record.name == "resource.failed":
+        outage = Outage([entry], onset=onset or Onset())
+        if outage.onset.reports or entry.record.name == "resource.failed":
             # A resource that came online is a later sign of life.
-            cut_ms = min(onset.earlier_ms, max(0, self._alive_ms - (entry.at_ms - onset.earlier_ms)))
-            if cut_ms:
-                uncertainty_ms = max(0, onset.uncertainty_ms - cut_ms)
-                onset = replace(onset, earlier_ms=onset.earlier_ms - cut_ms, uncertainty_ms=uncertainty_ms)
-        return Outage([entry], onset=onset)
+            return _not_before(outage, min(self._alive_ms, entry.at_ms))
+        return outage
+
+
+def _not_before(outage: Outage, at_ms: int) -> Outage:
+    """Return the outage without the part that precedes this time."""
+    cut_ms = at_ms - outage.began_ms
+    if not at_ms or cut_ms <= 0:
+        return outage
+    onset = outage.onset
+    uncertainty_ms = max(0, onset.uncertainty_ms - cut_ms)
+    return replace(outage, onset=replace(onset, earlier_ms=onset.earlier_ms - cut_ms, uncertainty_ms=uncertainty_ms))
 
 
 def _rename(record: Record, *sets: set[str]) -> None:

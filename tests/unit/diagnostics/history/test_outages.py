@@ -190,6 +190,13 @@ def test_a_start_that_completes_after_a_request_to_stop_is_followed_by_no_outage
     assert (found.outages, found.offline_ms) == (0, 909_000)
 
 
+def test_the_loss_of_an_owner_does_not_count_while_the_group_is_taken_offline():
+    requests = [(200, "group.wanted_offline", "WEB"), (300, "group.wanted_online", "WEB")]
+    entries = history((90, "resource.failed", "Disk"), *requests, *BACK, (500, "node.outage", "A", POWER_LOSS))
+    outages = EventIndex(entries).history("WEB", ["App", "Disk"]).outages
+    assert [(each.began_ms, each.ended_ms) for each in outages] == [(90_000, 200_000), (300_000, 501_000)]
+
+
 def test_dependents_that_only_the_message_names_are_taken_offline_without_an_outage():
     entries = history(
         (10, "resource.online", "Disk"),
