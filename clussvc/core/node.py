@@ -357,7 +357,9 @@ class NodeCore:
 
     def _unreported_states(self, now_ms: int) -> dict[ResourceId, ResourceState]:
         context, config = self._context, self._context.config
-        if config is None or not (self._resources.is_report_overdue(now_ms) or self._tie.breaker.in_tie):
+        # A group that has stopped for a move reports no states, only its release.
+        cannot_commit = self._tie.breaker.in_tie or self._health.own.is_leaderless(context.timing, now_ms)
+        if config is None or not (cannot_commit or self._resources.is_report_overdue(now_ms)):
             return {}
         own = (each for group in config.groups_owned_by(context.node) for each in config.resources_of(group.id))
         states, online = ((each, self._resources.groups.state_of(each.id)) for each in own), ResourceState.ONLINE

@@ -82,6 +82,8 @@ STATUS_REGRESSIONS = (
     54_453_319,
     # The owner's port was closed just after its restart, so it knew no leader and could not report a start.
     28_932_221,
+    # Without a leader, a member showed its own group as online after it had stopped it for a move.
+    22_527_935,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
