@@ -41,7 +41,7 @@ def _dependents(record: Record) -> list[str]:
     if record.changes:
         return [change.object for change in record.changes]
     # No values are recorded for an instance.
-    match = re.search(r", with its dependents \((.*)\)$", _unsigned(record))
+    match = re.search(r"its dependents \((.*)\)$", _unsigned(record))
     return match[1].split(", ") if match else []
 
 

@@ -170,6 +170,8 @@ class GroupHistory:
         self._plan: list[HistoryEntry] = []
         self._alive_ms = 0
         """When a resource last came online."""
+        self._taken_offline: HistoryEntry | None = None
+        """The event with which the group last ceased to be in service."""
         self._wanted_ms = 0
         """When the group was last requested to start after it had been taken offline."""
         self._resources = resources
@@ -418,6 +420,7 @@ class GroupHistory:
         elif was_in_service and not in_service:
             # A command is dated when it arrives, and may be committed after events with later dates.
             self.switched_ms.append(max(entry.at_ms, self.switched_ms[-1]))
+            self._taken_offline = entry
 
     def _is_of_network(self, record: Record) -> bool:
         return record.name in (CUT_OFF, RECONNECTED) and record.object in self._networks
@@ -498,7 +501,7 @@ class GroupHistory:
     def _mark_down(self, entry: HistoryEntry, resources: set[str], onset: Onset | None) -> None:
         """Add resources to the current outage, or begin one. ``onset`` is None if the event is no failure in itself."""
         if resources and self.open is None:
-            self.outages.append(_not_before(self._begin(entry, onset), min(self._wanted_ms, entry.at_ms)))
+            self._add_outage(self._begin(entry, onset), entry)
         elif self.open is None:
             return
         outage = self.outages[-1]
@@ -516,6 +519,16 @@ class GroupHistory:
             outage.failed_ms = max(outage.began_ms, setback.began_ms)
         if is_new_loss:
             self._note_unrecorded_start(outage, setback)
+
+    def _add_outage(self, outage: Outage, entry: HistoryEntry) -> None:
+        """Add a new outage, without the time for which the group was taken offline before the outage became known."""
+        stop, is_out_of_service = self._taken_offline, len(self.switched_ms) % 2 == 0
+        if stop is not None and is_out_of_service and entry.record.name == "resource.failed":
+            previous_end_ms = self.outages[-1].ended_ms if self.outages else None
+            before = _not_before(outage, max(previous_end_ms or 0, self.switched_ms[-2]))
+            if before.began_ms < stop.at_ms:
+                self.outages.append(Outage([*before.steps, stop], onset=before.onset))
+        self.outages.append(_not_before(outage, min(self._wanted_ms, entry.at_ms)))
 
     def _note_unrecorded_start(self, outage: Outage, loss: Outage) -> None:
         """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""

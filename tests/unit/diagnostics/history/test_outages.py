@@ -197,6 +197,13 @@ def test_the_loss_of_an_owner_does_not_count_while_the_group_is_taken_offline():
     assert [(each.began_ms, each.ended_ms) for each in outages] == [(90_000, 200_000), (300_000, 501_000)]
 
 
+def test_a_failure_that_is_reported_late_counts_before_and_after_a_time_offline():
+    requests = [(200, "group.wanted_offline", "WEB"), (210, "group.wanted_online", "WEB")]
+    late = [(220, "resource.failed", "App", "reported 30 s later"), (221, "resource.online", "App")]
+    found = figures(history(*requests, *late))
+    assert (found.outages, found.unplanned_ms, found.offline_ms) == (2, 21_000, 10_000)
+
+
 def test_dependents_that_only_the_message_names_are_taken_offline_without_an_outage():
     entries = history(
         (10, "resource.online", "Disk"),
