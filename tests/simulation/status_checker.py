@@ -19,8 +19,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.losses import LOSSES
-from clussvc.diagnostics.history.outages import EventIndex, GroupHistory
+from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId, ResourceId

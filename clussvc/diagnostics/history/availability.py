@@ -11,8 +11,10 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
+from clussvc.diagnostics.history.event_index import EventIndex, client_networks
 from clussvc.diagnostics.history.membership import Membership
-from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks
+from clussvc.diagnostics.history.outages import FARM_HEALTH, Outage
+from clussvc.diagnostics.history.replay import REPLAYED
 from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId

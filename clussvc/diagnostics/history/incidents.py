@@ -10,9 +10,10 @@ from typing import Final
 
 from clussvc.compat import events
 from clussvc.diagnostics.history import availability
+from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.losses import SLACK_MS
 from clussvc.diagnostics.history.operations import MAINTENANCE_EVENTS
-from clussvc.diagnostics.history.outages import EventIndex, Outage
+from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.timeline import group_outages, node_outages
 from clussvc.model.config import Config, Node
 from clussvc.model.outages.incidents import Incident, IncidentKind, NodeIncidents

@@ -22,7 +22,8 @@ from clussvc.compat.events import (
 )
 from clussvc.diagnostics.history.causes import Suspect, configured_name, likely_cause, likely_cause_on_node
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS
-from clussvc.diagnostics.history.outages import GroupHistory, Outage
+from clussvc.diagnostics.history.outages import Outage
+from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.global_update.object_values import POSSIBLE_OWNERS, PRIVATE
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS

@@ -6,9 +6,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from clussvc.diagnostics.history.event_index import EventIndex, client_networks
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.membership import Membership
-from clussvc.diagnostics.history.outages import EventIndex, Outage, client_networks
+from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.patterns import PROBLEM_CODES
 from clussvc.model.config import Config, Group
 from clussvc.model.outages.retention import TRIMMED

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.compat.resource_events import group_left
-from clussvc.diagnostics.history import outages, states
+from clussvc.diagnostics.history import event_index, states
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.records import Author, Record
 from tests.adapters.configdb.test_outage_history import Node, rename
@@ -135,8 +135,8 @@ def test_a_parallel_group_that_is_taken_offline_has_no_outage(node, kind, name):
 
 def test_a_deleted_address_keeps_the_outage_of_its_network(node, monkeypatch):
     network = next(iter(node.config.all_networks))
-    for module in (outages, states):
-        monkeypatch.setattr(module, "client_network_of", lambda *_: network, raising=False)
+    for module in (event_index, states):
+        monkeypatch.setattr(module, "client_network_of", lambda *_: network)
     node.log(("resource.online", "app", "NODE1"))
     node.log((CUT_OFF, network.name, "NODE1"), (RECONNECTED, network.name, "NODE1"))
     until_ms = node.now_ms

@@ -5,7 +5,7 @@ import pytest
 from clussvc.autonomy import held, permits
 from clussvc.autonomy.held import HeldInstances
 from clussvc.core.resources import LocalResources
-from clussvc.diagnostics.history.outages import GroupHistory
+from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
 from clussvc.groups.owner.owned_groups import OwnedGroups

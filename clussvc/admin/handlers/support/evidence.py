@@ -17,13 +17,8 @@ from clussvc.diagnostics.history.causes import Suspect, configured_name, standin
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.membership import KINDS, Members
-from clussvc.diagnostics.history.outages import (
-    FARM_FAILED,
-    FARM_HEALTH,
-    GroupHistory,
-    Outage,
-    farm_outages,
-)
+from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH, Outage, farm_outages
+from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.diagnostics.history.timeline import TimelineRow, timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.model.config import Group, Node

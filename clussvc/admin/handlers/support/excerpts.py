@@ -10,16 +10,12 @@ from typing import Final
 
 from clussvc.compat.resource_events import CREATED, DELETED, DELETED_FROM, MOVED
 from clussvc.diagnostics.history import absences, availability, incidents
+from clussvc.diagnostics.history.event_index import addresses_by_network, client_networks
 from clussvc.diagnostics.history.losses import find_onsets
 from clussvc.diagnostics.history.membership import Members, Membership
 from clussvc.diagnostics.history.names import Renames
-from clussvc.diagnostics.history.outages import (
-    FARM_FAILED,
-    FARM_HEALTH,
-    GroupHistory,
-    addresses_by_network,
-    client_networks,
-)
+from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH
+from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Group
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED

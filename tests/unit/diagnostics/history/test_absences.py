@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.compat.events import silences_in
 from clussvc.diagnostics.history.absences import describe_missing_nodes
-from clussvc.diagnostics.history.outages import EventIndex
+from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import outage_steps
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author

@@ -7,8 +7,8 @@ import pytest
 
 from clussvc.diagnostics.history.absences import describe_missing_nodes
 from clussvc.diagnostics.history.availability import availability
+from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.operations import describe_maintenance
-from clussvc.diagnostics.history.outages import EventIndex
 from clussvc.diagnostics.history.past import describe_node_loss, describe_outage, outage_steps, preceding_changes
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author, ValueChange

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.history.outages import EventIndex
+from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
 from clussvc.global_update.updates import ReportInterfaces
 from clussvc.membership.connectivity import LinkStatus

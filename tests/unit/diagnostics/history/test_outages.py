@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.diagnostics.history.availability import availability
-from clussvc.diagnostics.history.outages import EventIndex
+from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
 from clussvc.diagnostics.history.patterns import diagnose
 from clussvc.global_update.undo_marks import undo_cause
