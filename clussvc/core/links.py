@@ -257,7 +257,9 @@ class LinkSupervisor:
             expendable = {
                 node for node in cut_off if links.is_reported_released(node) or not is_indispensable(config, node)
             }
-            self._denied = expendable | {node for node in idle if self._blocks_groups(config, config.nodes[node])}
+            # A node whose required fence has failed cannot be declared down, and needs a lease to rejoin instead.
+            removable = (config.nodes[node] for node in idle if not config.nodes[node].fence_failure)
+            self._denied = expendable | {member.id for member in removable if self._blocks_groups(config, member)}
         self.notes = self._write_notes(config)
 
     def _is_rejoining(self, member: Node) -> bool:
