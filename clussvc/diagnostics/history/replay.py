@@ -231,6 +231,8 @@ class GroupHistory:
                 self.online.add(record.object)
                 missing.discard(record.object)
             case "resource.failed" if self.owner == record.node or not (self.owner or self.placed or self.outages):
+                if outage is not None and reported_late_ms(record):
+                    self._backdate_outage(entry)
                 self._mark_down(entry, {record.object}, self._onset_of_failure(record))
             case "resource.failed":
                 self._backdate_outage(entry)
@@ -270,7 +272,7 @@ class GroupHistory:
             self.online |= set(self.outages.pop().missing_resources)
 
     def _backdate_outage(self, failure: HistoryEntry) -> None:
-        """Begin the last outage at a failure that a former owner could report only after the group had left it."""
+        """Begin the last outage at an earlier failure that its node could report only after the outage was known."""
         if not self.outages:
             return
         outage = self.outages[-1]

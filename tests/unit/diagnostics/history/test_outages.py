@@ -170,6 +170,18 @@ def test_a_failure_that_the_former_owner_reports_late_dates_the_outage(late_s, b
     assert outage.onset.uncertainty_ms == 1_000 * (100 - began_s)
 
 
+@pytest.mark.parametrize(("late_s", "began_s"), [(20, 81), (1, 100)])
+def test_a_failure_that_the_readmitted_owner_reports_late_dates_the_outage(late_s, began_s):
+    entries = history(
+        (100, "node.up", "A"),
+        (100, "group.placed", "WEB"),
+        (101, "resource.failed", "App", f"its process ended; reported {late_s} s later"),
+        (102, "resource.online", "App"),
+    )
+    [outage] = EventIndex(entries).history("WEB", ["App"]).outages
+    assert (outage.began_ms, outage.ended_ms) == (1_000 * began_s, 102_000)
+
+
 def test_a_command_that_is_committed_late_does_not_end_the_service_before_it_began():
     *entries, command = history((11, "group.wanted_offline", "WEB"))
     index = EventIndex([*entries, replace(command, at_ms=8_000)])
