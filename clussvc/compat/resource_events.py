@@ -1,4 +1,4 @@
-"""Reads the groups of resources out of the events about their creation, move and deletion.
+"""Reads facts about resources and their groups out of events, such as those of a creation, move or deletion.
 
 As in :mod:`clussvc.compat.events`, a writer must keep the words that are matched here.
 """
@@ -14,6 +14,7 @@ CREATED: Final = "resource.created"
 MOVED: Final = "resource.moved"
 DELETED: Final = "resource.deleted"
 DELETED_FROM: Final = " was deleted from group "
+UNWANTED: Final = ", although some should be offline"
 
 
 def group_left(record: Record) -> str:
@@ -35,6 +36,11 @@ def affected_resources(record: Record) -> set[str]:
     if record.name == "resource.wanted_offline":
         return {record.object, *_dependents(record)}
     return {record.object, *(_move(record)[2] if record.name == MOVED else ())}
+
+
+def is_online_unwanted(record: Record) -> bool:
+    """Return whether a group came online only because its owner had not yet acted on a request to stop."""
+    return UNWANTED in record.because
 
 
 def _dependents(record: Record) -> list[str]:

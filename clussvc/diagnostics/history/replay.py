@@ -26,7 +26,7 @@ from clussvc.compat.events import (
     silences_in,
     undone_change,
 )
-from clussvc.compat.resource_events import DELETED, MOVED, affected_resources
+from clussvc.compat.resource_events import DELETED, MOVED, affected_resources, is_online_unwanted
 from clussvc.diagnostics.history import states
 from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
 from clussvc.diagnostics.history.outages import NETWORK, Outage
@@ -55,8 +55,6 @@ _LOOKAHEAD: Final = 1_000
 
 _DELETION_MS: Final = 60_000
 """A resource that is deleted this shortly before its group counts as deleted with it."""
-_LATE_STOP_MS: Final = 60_000
-"""A stop that follows a start this closely may answer a request to stop from before the report of that start."""
 
 
 class GroupHistory:
@@ -95,8 +93,6 @@ class GroupHistory:
         self._resources = resources
         self._stopped: dict[str, bool] = {}
         """The resources that were requested to go offline, and whether a later report shows them online."""
-        self._unrequested: set[str] = set()
-        """The resources that made the group online after a request to stop them, without a new request to start."""
         self._unconfirmed: set[str] = set()
         """The resources that were online at a request to stop, and of which the owner has reported nothing since."""
         self._entries = entries
@@ -187,7 +183,6 @@ class GroupHistory:
         self.online.clear()
         self._plan.clear()
         self._stopped.clear()
-        self._unrequested.clear()
         self._unconfirmed.clear()
         self._cut_off.clear()
         self._lacks_state = True
@@ -206,8 +201,6 @@ class GroupHistory:
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
         self._track_unconfirmed(record)
-        if record.name == "resource.offline" and record.object in self._unrequested:
-            self._resume_stop(entry.at_ms)
         if record.name not in _STATES:
             self._track_deletion(entry)
             if record.name in _START_REQUESTS and self._stopped and not (self.online or self.open):
@@ -318,21 +311,15 @@ class GroupHistory:
             case "resource.deleted":
                 self._stopped.pop(record.object, None)
             case "group.online":
-                # Setting PersistentState starts a resource without a request in the history.
-                self._unrequested = {name for name, is_online in self._stopped.items() if is_online}
-                self.online |= self._unrequested
-                self._stopped = {}
+                started = {name for name, is_online in self._stopped.items() if is_online}
+                if is_online_unwanted(record):
+                    self._unconfirmed |= started
+                else:
+                    # Setting PersistentState starts a resource without a request in the history.
+                    self.online |= started
+                    self._stopped = {}
             case name if name in _START_REQUESTS:
-                self._unrequested = set()
                 self._stopped = {}
-
-    def _resume_stop(self, at_ms: int) -> None:
-        """Treat a stop without another cause as requested, if the owner reported a start after the request to stop."""
-        if self._plan or self.open is not None or at_ms - self._alive_ms > _LATE_STOP_MS:
-            return
-        self.online -= self._unrequested
-        self._stopped |= dict.fromkeys(self._unrequested, False)
-        self._unrequested = set()
 
     def _track_service(self, entry: HistoryEntry) -> None:
         in_service, was_in_service = bool(self.online or self.open), bool(len(self.switched_ms) % 2)

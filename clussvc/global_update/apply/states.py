@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from clussvc.compat.resource_events import UNWANTED
 from clussvc.global_update.result import (
     Accepted,
     Result,
@@ -202,6 +203,9 @@ def _group_record(
     name, event_id, severity, description = _GROUP_EVENTS[state]
     failed = [resource.name for resource in resources if resource.state is ResourceState.FAILED]
     because = f"failed: {', '.join(failed[:12])}" if failed else f"all of its resources are {state.value.lower()}"
+    running = (resource for resource in resources if resource.state is ResourceState.ONLINE)
+    if state is GroupState.ONLINE and not all(resource.persistent_state for resource in running):
+        because += UNWANTED
     return event_records(
         name,
         f"Group {group.name} {description} on {node}{detail}.",

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.compat.resource_events import UNWANTED
 from clussvc.diagnostics.history.availability import availability
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
@@ -196,10 +197,11 @@ def test_reports_that_follow_a_request_to_stop_are_neither_service_nor_outage(re
 
 
 @pytest.mark.parametrize("request_", [("group.wanted_offline", "WEB"), ("resource.wanted_offline", "App")])
-def test_a_start_that_completes_after_a_request_to_stop_is_followed_by_no_outage(request_):
-    late = [(101, "resource.online", "App"), (101, "group.online", "WEB"), (102, "resource.offline", "App")]
+@pytest.mark.parametrize("end", [(102, "resource.offline"), (102, "resource.failed"), (300, "resource.offline")])
+def test_a_start_that_completes_after_a_request_to_stop_is_followed_by_no_outage(request_, end):
+    late = [(101, "resource.online", "App"), (101, "group.online", "WEB", UNWANTED), (*end, "App")]
     found = figures(history((100, *request_), *late))
-    assert (found.outages, found.offline_ms) == (0, 909_000)
+    assert (found.outages, found.offline_ms) == (0, 910_000)
 
 
 def test_the_loss_of_an_owner_does_not_count_while_the_group_is_taken_offline():
