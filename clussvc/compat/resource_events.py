@@ -6,6 +6,7 @@ As in :mod:`clussvc.compat.events`, a writer must keep the words that are matche
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from clussvc.model.records import Record
@@ -41,6 +42,18 @@ def affected_resources(record: Record) -> set[str]:
 def is_online_unwanted(record: Record) -> bool:
     """Return whether a group came online only because its owner had not yet acted on a request to stop."""
     return UNWANTED in record.because
+
+
+def except_for(instances: Iterable[str]) -> str:
+    """Return the words that exclude these instances from a request to start, or an empty string for none."""
+    numbers = ", ".join(f"#{name.rpartition('#')[2]}" for name in instances)
+    return f", except for {numbers}" if numbers else ""
+
+
+def excepted_instances(record: Record) -> list[str]:
+    """Return the suffixes, such as ``#2``, of the instances that a request to start has left out."""
+    match = re.search(r" come online on \d+ nodes, except for (#\d+(?:, #\d+)*)", record.message)
+    return match[1].split(", ") if match else []
 
 
 def _dependents(record: Record) -> list[str]:

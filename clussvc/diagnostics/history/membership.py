@@ -13,7 +13,15 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.compat.events import former_names
-from clussvc.compat.resource_events import CREATED, DELETED, MOVED, affected_resources, group_joined, group_left
+from clussvc.compat.resource_events import (
+    CREATED,
+    DELETED,
+    MOVED,
+    affected_resources,
+    excepted_instances,
+    group_joined,
+    group_left,
+)
 from clussvc.diagnostics.history.names import Renames
 from clussvc.model.config import INSTANCE_SIGN, Config, Group
 from clussvc.model.outages.retention import STATE
@@ -73,8 +81,11 @@ class Members:
             key = record.kind, record.object
             if record.kind not in KINDS or self.has(key, entry.cursor):
                 yield entry
-            elif record.name in _INHERITED and self._covers(key, entry.cursor):
+            elif self._inherits(record) and self._covers(key, entry.cursor):
                 yield replace(entry, record=self._for_instance(record))
+
+    def _inherits(self, record: Record) -> bool:
+        return record.name in _INHERITED and self.suffix not in excepted_instances(record)
 
     def _for_instance(self, record: Record) -> Record:
         name = record.object + self.suffix

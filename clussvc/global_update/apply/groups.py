@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from clussvc.compat.resource_events import except_for
 from clussvc.compat.stored_reasons import BECOMING_PARALLEL, STARTED_ON_NODE
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self
@@ -328,21 +329,21 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
     bad = check_prerequisites(config, _enabled_resources(config, group))
     if bad is not None:
         return bad
-    refusals: list[Report] = []
+    refusals: dict[str, Report] = {}
     wanted = config
     for instance in instances:
         result = _online_alone(wanted, instance, OnlineGroup(group=instance.id))
         if isinstance(result, Accepted):
             wanted = result.config
         else:
-            refusals.append(result)
+            refusals[instance.name] = result
     if refusals and len(refusals) == len(instances):
-        return refusals[0]
+        return refusals[instances[0].name]
     return Accepted(
         config=_with_desired_state(wanted, group, online=True),
         records=event_records(
             "group.wanted_online",
-            f"Group {group.name} was requested to come online on {len(instances)} nodes.",
+            f"Group {group.name} was requested to come online on {len(instances)} nodes{except_for(refusals)}.",
             kind="group",
             subject=group.name,
             event_id=1200,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from clussvc.compat.resource_events import except_for
 from clussvc.global_update.apply.checkpoints import without_checkpoints
 from clussvc.global_update.apply.groups import check_expected_private
 from clussvc.global_update.apply.notices import as_unproven, without_reload_failures
@@ -294,19 +295,20 @@ def _online_instances(config: Config, group: Group, resource: Resource) -> Resul
     bad = check_prerequisites(config, wanted)
     if bad is not None:
         return bad
-    changed, refusals, instances = config, [], resource_instances(config, resource)
+    changed, instances = config, resource_instances(config, resource)
+    refusals: dict[str, Report] = {}
     for instance in instances:
         result = online_resource(changed, OnlineResource(resource=instance.id))
         if isinstance(result, Accepted):
             changed = result.config
         else:
-            refusals.append(result)
+            refusals[instance.name] = result
     if refusals and len(refusals) == len(instances):
-        return refusals[0]
+        return refusals[instances[0].name]
     changed = with_resources(changed, [replace(each, persistent_state=True) for each in wanted])
     message = (
         f"Resource {resource.name} was requested to come online on {len(instances)} "
-        f"nodes{_with_others(wanted[1:], 'its dependencies')}."
+        f"nodes{except_for(refusals)}{_with_others(wanted[1:], 'its dependencies')}."
     )
     return Accepted(
         config=with_groups(changed, [replace(group, persistent_state=True)]),

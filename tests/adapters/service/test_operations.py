@@ -44,6 +44,7 @@ def test_the_next_coordinator_finishes_the_operation_of_a_killed_one(nodes, tmp_
         client.send(api.group.set_properties("WEB", [assigned("MinHealthyTime", 1)], []))
         client.send(api.resource.create("App", "Generic Script", "WEB"))
         client.send(api.resource.set_private("App", values, []))
+        client.send(api.resource.remove_owner("App", coordinator.name))
         client.send(api.group.online("WEB"))
         assert client.wait_for("group online", "WEB", limit_s=60)["progress"] == "done"
         (tmp_path / "starts").write_text("")
