@@ -15,6 +15,8 @@
 Resources that their node may still be stopping are Offline Pending instead of Offline. Autonomous instances do
 not stop with the lease: they have their local state on this node, and are Unknown on others.
 
+A node that does not hear a restarted owner shows the states of the log until that owner asks for admission.
+
 The result is for display only. Decisions always use the log.
 """
 

@@ -64,6 +64,8 @@ class _Sample:
     That is the leader's port, or their own, which may keep them from learning who leads the log.
     """
     paused: frozenset[NodeId]
+    dead: frozenset[NodeId]
+    """The nodes without a service."""
 
 
 class StatusChecker:
@@ -140,8 +142,9 @@ class StatusChecker:
             or (world.leader, each.id) in world.network.closed
         )
         paused = frozenset(each.id for each in world.nodes.values() if each.suspended)
+        dead = frozenset(each.id for each in world.nodes.values() if not each.alive)
         self._samples.append(
-            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, paused)
+            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, paused, dead)
         )
         self._longest_detection_ms = max(self._longest_detection_ms, world.timing.down_after_ms())
         turn, rest = divmod(len(self._samples), SAMPLES_PER_STATUS)
@@ -156,7 +159,8 @@ class StatusChecker:
             return
         if machine.forked or not world.checker.strict:
             return
-        status = Assessment(core.config, core.view(machine.clock.now_ms), WALL_START_MS + world.now_ms)
+        view = core.view(machine.clock.now_ms)
+        status = Assessment(core.config, view, WALL_START_MS + world.now_ms)
         world.checker.counts["statuses"] += 1
         is_member = _counts_as_member(machine)
         delay_ms = STATUS_DELAY_MS + 2 * self._longest_detection_ms if is_member else 0
@@ -165,8 +169,13 @@ class StatusChecker:
         recent = self._samples[-1 - delay_ms // SAMPLE_MS :]
         if is_member and (len(recent) == len(self._samples) or any(machine.id not in e.in_touch for e in recent)):
             return
+        # The others pass on that a restarted node runs nothing only once it asks for admission.
+        restarted = {node for each in recent for node in each.dead} - recent[-1].dead
+        unheard = restarted - view.heard if is_member else set()
         for group in status.config.groups.values():
-            if not group.parallel and (claim := next(_false_claims(status, group, recent), "")):
+            if group.parallel or group.owner in unheard:
+                continue
+            if claim := next(_false_claims(status, group, recent), ""):
                 raise Violation("true status", f"n{machine.id} shows {claim} for {delay_ms} ms")
 
     # --- true history -------------------------------------------------------------------------------------------------

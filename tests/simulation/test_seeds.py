@@ -84,6 +84,8 @@ STATUS_REGRESSIONS = (
     28_932_221,
     # Without a leader, a member showed its own group as online after it had stopped it for a move.
     22_527_935,
+    # The owner restarted, and did not know a new node yet. That node learned only that the others heard the owner.
+    11_875_732,
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
