@@ -1,3 +1,3 @@
 """clussvc: a failover cluster service for Linux."""
 
-__version__ = "0.5.0.dev0"
+__version__ = "0.6.0.dev0"

@@ -12,6 +12,7 @@ writes only what the cluster's level allows. A new cluster starts at the newest 
 | 2 | 0.3.0 | up to format 14 |
 | 3 | 0.4.0 | up to format 15 |
 | 4 | 0.5.0 | up to format 16 |
+| 5 | 0.6.0 | up to format 17 |
 
 A released level is frozen: a new update, field, property or rule of ``apply`` needs the next level. Each node reports
 the newest level it supports in its heartbeats. docs/releases.md lists the features of each level.
@@ -21,11 +22,11 @@ from __future__ import annotations
 
 from typing import Final
 
-LEVEL_MAX: Final = 4
+LEVEL_MAX: Final = 5
 """The newest level that this release supports."""
 
 MULTIPATH_LEVEL: Final = 2
 """From this level on, multipath devices get persistent reservations. Earlier releases could not take them over."""
 
-FORMAT_OF_LEVEL: Final = (12, 13, 14, 15, 16)
+FORMAT_OF_LEVEL: Final = (12, 13, 14, 15, 16, 17)
 """The newest format version of Raft log entries at each level."""

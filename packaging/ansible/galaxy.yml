@@ -1,6 +1,6 @@
 namespace: clussvc
 name: cluster
-version: 0.5.0-dev0
+version: 0.6.0-dev0
 readme: README.md
 authors:
   - The clussvc project

@@ -30,6 +30,7 @@ RELEASES = (
     Release("0.2.0", "9b6ec63", 1),
     Release("0.3.0", "6322860a", 2),
     Release("0.4.0", "45f84a33", 3),
+    Release("0.5.0", "672c1f98", 4),
 )
 LONG_PROFILE = "wan"
 """The only timing profile with a long lease that every release knows."""

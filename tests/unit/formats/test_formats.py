@@ -20,7 +20,7 @@ from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from tests.unit.formats.layout import lines_of, log_lines
 
 HERE = Path(__file__).parent
-RELEASED_LEVELS = (0, 1, 2, 3)
+RELEASED_LEVELS = (0, 1, 2, 3, 4)
 RELEASED_PROTOCOLS = ("1",)
 PLACES = {
     "Config": Config,
