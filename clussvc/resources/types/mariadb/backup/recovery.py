@@ -18,6 +18,7 @@ from clussvc.resources.types.mariadb.backup import binlog, scratch_server, table
 from clussvc.resources.types.mariadb.backup.base_backup import errors_in
 from clussvc.resources.types.mariadb.backup.client import Restored
 from clussvc.resources.types.mariadb.backup.files import read_record, read_stream, write_record
+from clussvc.resources.types.mariadb.backup.preparation import prepare_command
 from clussvc.resources.types.mariadb.backup.records import Backup, Segment
 from clussvc.resources.types.mariadb.backup.recovery_plan import RecoveryPlan
 from clussvc.resources.types.mariadb.backup.repository import BACKUP_STREAM, Repository
@@ -110,11 +111,10 @@ class Recovery:
         increment.remove_tree()
         self._require_space()
         self._require_version()
-        prepare = [self._layout.program("mariadb-backup"), "--no-defaults", "--prepare", f"--target-dir={self._data}"]
         for backup in self._plan.chain:
             self._extract(backup, increment if backup.parent else self._data)
             self._progress(f"preparing the backup {backup.label}")
-            self._call(*prepare, *([f"--incremental-dir={increment}"] if backup.parent else []))
+            self._call(*prepare_command(self._layout, self._data, increment if backup.parent else None))
             increment.remove_tree()
 
     def _require_space(self) -> None:
