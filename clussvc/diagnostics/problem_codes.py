@@ -71,6 +71,8 @@ GROUPS: Final = {
     "cannot-commit": "A session or a setting keeps the clients of a primary from committing.",
     "setting-changed": "A server's setting was changed by hand, and would not survive a switchover.",
     "keyless-tables": "Large tables have no primary key, which can delay replicas and their promotion.",
+    "move-loses-data stop-loses-data": "A resource has data that a move or a stop would lose, so that needs `--force`.",
+    "data-lost": "A resource was moved or started without its newest data, and nobody has cleared that yet.",
     "resource-warning": "A resource reports any other warning.",
     "promotion-delayed": "A promotion waits until the replica has applied what it has received.",
     "replica-unreachable": "A replica runs, but cannot take over because a new connection to it fails.",

@@ -22,8 +22,8 @@ from clussvc.global_update.updates import (
     ResourcesStable,
     SetResourceWarning,
 )
-from clussvc.model.config import Config
-from clussvc.model.ids import NodeId, RequestId, ResourceId
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
     NOTICE_LENGTH_MAX,
@@ -34,6 +34,8 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.redaction import without_secrets
+from clussvc.resource_manager.checkpoints import is_checkpoint
+from clussvc.resource_manager.data_risks import is_move_risk
 from clussvc.resource_manager.known_types import type_of
 
 QUEUE_MAX: Final = 1_000
@@ -69,6 +71,12 @@ class NoticeQueue:
         """Whether a kill has yet to be recorded. Kills are ahead of all notices but the one in flight."""
         return any(isinstance(waiting, ReportStops) for waiting in islice(self._waiting, 2))
 
+    def groups_at_risk(self, config: Config) -> set[GroupId]:
+        """Return the groups that must not be released yet, because the log lacks news of what a move would lose."""
+        changes = (waiting for waiting in self._waiting if isinstance(waiting, SetResourceWarning))
+        resources = {change.resource for change in changes if is_move_risk(config, change.key)}
+        return {config.resources[resource].group for resource in resources if resource in config.resources}
+
     def add(self, notice: ResourceNotice, config: Config) -> None:
         """Queue a notice from a monitor."""
         if isinstance(notice, WarningChanged) and notice.key == KILLED_KEY:
@@ -83,6 +91,8 @@ class NoticeQueue:
         resource = config.resources.get(notice.resource)
         if resource is None or len(self._waiting) >= QUEUE_MAX:
             return
+        if isinstance(notice, WarningChanged) and self._clears_nothing(notice, resource):
+            return
         if sum(getattr(waiting, "resource", None) == resource.id for waiting in self._waiting) >= PER_RESOURCE_MAX:
             return
         text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
@@ -96,6 +106,12 @@ class NoticeQueue:
         because = f"Resource {resource.name} on {config.node_name(self._node)}{what}: {text.rstrip('.')}"
         if text and allowed_at_level(config, event := ReportNodeFault(node=self._node, because=because)):
             self._waiting.append(event)
+
+    def _clears_nothing(self, notice: WarningChanged, resource: Resource) -> bool:
+        """Return whether a checkpoint without a warning was saved. Its monitor does not know those of earlier runs."""
+        if notice.text or not is_checkpoint(notice.key, resource.id) or notice.key in resource.warnings:
+            return False
+        return not any(isinstance(other, SetResourceWarning) and other.key == notice.key for other in self._waiting)
 
     def append(self, update: NoticeUpdate) -> None:
         """Queue a notice of the service itself."""

@@ -125,9 +125,8 @@ class CheckpointManager:
                 finally:
                     self._scan_lock.release()
             else:
-                slot.handle.log_warning(
-                    "its checkpoints were not saved a last time, because an earlier scan is still running"
-                )
+                for checkpoint in slot.spec.checkpoints:
+                    self._warn_unsaved(slot, checkpoint, "an earlier scan was still running at the stop")
         self.unwatch(slot.spec.resource)
 
     def scan(self, slots: Iterable[ResourceSlot]) -> None:
@@ -152,8 +151,7 @@ class CheckpointManager:
                 if error.filename == each.path:
                     self._warn(slot, f"missing {each.id}", f"{each.path} is not saved: it does not exist")
             except (OSError, ClusterError) as error:
-                text = f"{each.path} is not saved, so another node would start with older files: {error}"
-                self._warn(slot, each.id, text)
+                self._warn_unsaved(slot, each, str(error))
         current = {key for each in slot.spec.checkpoints for key in (each.id, f"missing {each.id}")}
         self._clear(slot, self._warned.get(resource, set()) - current)
 
@@ -191,9 +189,14 @@ class CheckpointManager:
         if digest != self._reported.get(checkpoint.id, checkpoint.saved):
             self._reported[checkpoint.id] = digest
             self._report(resource, checkpoint.id, content)
+        slot.handle.clear_lasting_warning(checkpoint.id)
         self._clear(slot, {checkpoint.id, f"missing {checkpoint.id}"})
         with contextlib.suppress(OSError):  # Without this record, a restore merely keeps a backup copy.
             self._displaced.note(checkpoint.id, packed)
+
+    def _warn_unsaved(self, slot: ResourceSlot, checkpoint: CheckpointSpec, cause: str) -> None:
+        text = f"{checkpoint.path} is not saved, so another node would start with older files: {cause}"
+        self._warn(slot, checkpoint.id, text)
 
     def _warn(self, slot: ResourceSlot, key: str, text: str) -> None:
         self._warned.setdefault(slot.spec.resource, set()).add(key)

@@ -476,6 +476,10 @@ class ResourceHandle:
     def clear_warning(self, key: str) -> None:
         self._notices.clear_warning(key)
 
+    def clear_lasting_warning(self, key: str) -> None:
+        """Withdraw a warning even if this run has not raised it."""
+        self._notices.clear_lasting_warning(key)
+
     def report_health(self, state: str, answer: str, *, limit_ms: int | None = None) -> bool:
         if limit_ms is not None:
             arguments.check_duration("limit_ms", limit_ms)

@@ -71,6 +71,12 @@ class NoticeLimiter:
             if self._raised.pop(key, None) is not None:
                 self._report(WarningChanged(resource=self._resource, key=key, text=""))
 
+    def clear_lasting_warning(self, key: str) -> None:
+        """Withdraw a warning that an earlier run may have raised."""
+        with self._lock:
+            self._raised.pop(key, None)
+            self._report(WarningChanged(resource=self._resource, key=key, text=""))
+
     def report_event(self, text: str, *, error: bool) -> None:
         """Log the text, and report it for the event history unless the rate limit is exceeded."""
         text = plain_text(text)

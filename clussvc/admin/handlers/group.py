@@ -45,7 +45,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
-from clussvc.resource_manager.checkpoints import unsaved_warnings
+from clussvc.resource_manager.data_risks import recorded_losses
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import GroupDependencies, GroupLocation, GroupReport
@@ -142,8 +142,6 @@ class GroupHandler(Handler):
         if target is not None and target == group.owned and group.move is None:
             self.notes.append(f"{group.name} is already on {self.config.node_name(target)}, so nothing was changed.")
             self.notes += failback_despite_request(self.config, group)
-        for resource in self.config.resources_of(group.id):
-            self.notes += [f"{resource.name}: {text}." for text in unsaved_warnings(resource).values()]
         because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
         return updates.MoveGroup(group=group.id, to=target, cause=MoveCause.ADMIN, because=because)
 
@@ -185,7 +183,17 @@ class GroupHandler(Handler):
 
     @makes(api.group.clear_failures)
     def clear_failures(self, name: str) -> Update:
-        return updates.ClearFailures(group=self.group(name).id)
+        group, node = self.group(name), self.access.view().node
+        clear = updates.ClearFailures(group=group.id)
+        # Rollouts clear the failures of single instances, and must not acknowledge a loss in passing.
+        members = (group, *self.config.instances_of(group.id)) if group.instance_of is None else ()
+        losses = [
+            updates.SetResourceWarning(resource=resource.id, node=node, key=key, text="")
+            for member in members
+            for resource in self.config.resources_of(member.id)
+            for key in recorded_losses(resource)
+        ]
+        return updates.Batch(updates=(clear, *losses)) if losses else clear
 
     @answers(api.group.dependencies)
     def dependencies(self, name: str) -> GroupDependencies:

@@ -29,6 +29,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.operations import Lock, find_holder
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
+from clussvc.model.resources.data_risks import DATA_LOST, RISK_CODES
 from clussvc.model.resources.data_warnings import CANNOT_COMMIT, DATA_CODES
 from clussvc.model.resources.failures import (
     IGNORED_FAILURE,
@@ -47,6 +48,7 @@ from clussvc.replication.rules.takeover import TAKEOVER_CODES
 from clussvc.resource_manager import check_policy
 from clussvc.resource_manager.alternatives import is_idle, permits_group, without_spares
 from clussvc.resource_manager.checkpoints import unsaved_warnings
+from clussvc.resource_manager.data_risks import recorded_losses
 from clussvc.resource_manager.dependency import is_blocked_by
 from clussvc.resource_manager.known_types import find_type, is_type_missing
 from clussvc.resource_manager.paths.implied import (
@@ -56,7 +58,7 @@ from clussvc.resource_manager.paths.implied import (
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
-_WARNING_CODES = (*CONDITION_CODES, *TAKEOVER_CODES, *DATA_CODES, "disk-space", "disk-paths")
+_WARNING_CODES = (*CONDITION_CODES, *TAKEOVER_CODES, *DATA_CODES, *RISK_CODES, "disk-space", "disk-paths")
 """The warnings whose key is also the code of their problem."""
 
 
@@ -366,8 +368,9 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
         group, name = config.groups[resource.group], resource.name
         owner = "" if group.owned is None else config.node_name(group.owned)
         problem = of_resource(config, resource)
-        of_host = host_warnings_of(resource)
-        for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
+        yield from _loss_problems(config, resource)
+        shown = (*host_warnings_of(resource), *recorded_losses(resource).values())  # See also farm_problems.
+        for text in (each for each in resource.active_warnings if each not in shown):
             step = advice("The warning ends when its cause is fixed. For details:", "events list", {"object": name})
             summary = f"{name} has a warning on {owner}"
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
@@ -400,6 +403,20 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
                 cause="its failures cause no restart or failover",
                 next_step=advice("When the work is done:", "maintenance off", {"resource": name}),
             )
+
+
+def _loss_problems(config: Config, resource: Resource) -> Iterator[Problem]:
+    """Report the losses of data that no administrator has cleared, whether or not the resource runs."""
+    group = listed_name(config, config.groups[resource.group])
+    for text in recorded_losses(resource).values():
+        yield of_resource(config, resource)(
+            code=DATA_LOST,
+            level=Level.FAIL,
+            area="groups",
+            summary=f"{resource.name} has lost data",
+            cause=text.rstrip("."),
+            next_step=advice("Recover the data or accept the loss, and then:", "group clear-failures", group=group),
+        )
 
 
 def _serving_group(config: Config, resource: Resource) -> Group:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.compat.details import pending_properties
+from clussvc.global_update.apply.data_risks import lasting_warnings, with_optional_move
 from clussvc.global_update.apply.states import set_ignored_failure
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_resource, with_resources
@@ -22,13 +23,15 @@ from clussvc.model.outages.network import with_delay
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL, code_in
+from clussvc.model.resources.data_risks import DATA_LOST, DATA_LOST_LEVEL
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.resource_manager.data_risks import is_move_risk
 from clussvc.resource_manager.known_types import find_type
 
 
 def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
-    """Raise, reword or clear a warning. A warning from a node that no longer owns the group only adds an event."""
+    """Raise, reword or clear a warning. Only a loss of data is recorded if the node no longer owns the group."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -39,11 +42,15 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
     has_events = code_in(update.key) != FAILED_ATTEMPT or config.level < FAILED_ATTEMPT_LEVEL
     if has_events and update.text and update.key not in resource.warnings:
         records = _record("resource.warning", resource, node, f"on {node}", update.text, Severity.WARNING)
-    if config.groups[resource.group].owned != update.node:
+    is_loss = config.level >= DATA_LOST_LEVEL and code_in(update.key) == DATA_LOST
+    if config.groups[resource.group].owned != update.node and not is_loss:
         return Accepted(config=config, records=records)
-    warnings = {key: text for key, text in resource.warnings.items() if update.key and key != update.key}
+    known = resource.warnings if update.key else lasting_warnings(config, resource)
+    warnings = {key: text for key, text in known.items() if key != update.key}
     if update.text and len(warnings) < WARNINGS_MAX:
         warnings[update.key] = update.text
+        if update.key not in resource.warnings and is_move_risk(config, update.key):
+            config = with_optional_move(config, config.groups[resource.group])
     elif has_events and not update.text and update.key in resource.warnings:
         former = resource.warnings[update.key]
         records = _cleared(resource, node, update.key, former)

@@ -13,6 +13,7 @@ from dataclasses import replace
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import named
 from clussvc.global_update.apply.constraints import stopping_event
+from clussvc.global_update.apply.data_risks import record_losses, with_checked_target
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.refusals import instance_required
 from clussvc.global_update.result import (
@@ -214,12 +215,11 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     config = _without_ended_returns(config, group, assigned)
     if update.to != group.owner or not group.epoch or assigned.autonomous != group.autonomous:
         config = with_new_tenure(config, group.id)
-    return Accepted(
-        config=all_offline(config, [group.id]),
-        records=event_records(
-            name, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=new
-        ),
+    losses = record_losses(config, group, update.to)
+    records = event_records(
+        name, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=new
     )
+    return Accepted(config=all_offline(losses.config, [group.id]), records=records + losses.records)
 
 
 def _without_ended_returns(config: Config, before: Group, assigned: Group) -> Config:
@@ -285,7 +285,7 @@ def group_released(config: Config, update: GroupReleased) -> Result:
     )
     name = config.node_name(update.node)
     return Accepted(
-        config=all_offline(with_groups(config, [released]), [group.id]),
+        config=all_offline(with_checked_target(with_groups(config, [released]), released), [group.id]),
         records=event_records(
             "group.released",
             f"{name} gave up ownership of group {group.name}: {update.because}.",

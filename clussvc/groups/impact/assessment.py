@@ -23,6 +23,8 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import Projection, kept_without_quorum
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.resources.data_risks import DATA_LOST
+from clussvc.resource_manager.data_risks import move_risks, stop_risks
 from clussvc.resource_manager.dependency import blocked_by
 from clussvc.resource_manager.paths.implied import (
     members_with_implied,
@@ -91,6 +93,7 @@ def assess(compared: Comparison, *, of_document: bool = False, more: Iterable[Ca
         *(unserved_farms(before, after) if compared.projection.what_if.holds else ()),
         *more,
         *(failback_cautions(before, after) if compared.projection.what_if.holds else ()),
+        *_unsaved_data(compared, stopped | restarted),
         *losses.lost_data(before, after),
         *losses.doubtful_switchovers(before, arrivals),
         *(losses.lost_redundancy(before, after, now, then) if compared.projection.what_if.holds else ()),
@@ -217,6 +220,24 @@ def _outages(compared: Comparison, stopped: Set[ResourceId], *, of_document: boo
             names = losses.listed(each.name for each in members)
             text = f"Group {group.name} is running on {node}, and {names} would stop."
             yield Caution(code="stops-running", text=text, risky=of_document)
+
+
+def _unsaved_data(compared: Comparison, interrupted: Set[ResourceId]) -> Iterator[Caution]:
+    """Yield a warning for each resource that reports data which its move or its stop would lose."""
+    before = compared.before
+    for resource in before.resources.values():
+        group = before.groups[resource.group]
+        if not resource.warnings or (group.move is not None and not group.released):
+            continue  # A move that is under way is no consequence of this operation.
+        target = compared.then.owners.get(group.id, group.owner)
+        if group.owner is not None and target != group.owner:
+            action = f"Moving {resource.name} to {compared.after.node_name(target)}"
+            risks = move_risks(before, resource)
+        else:
+            action = f"Stopping {resource.name}"
+            risks = stop_risks(resource) if resource.id in interrupted else {}
+        for text in risks.values():
+            yield Caution(code=DATA_LOST, text=f"{action} would lose data: {text.rstrip('.')}.", risky=True)
 
 
 def _unmet_constraints(compared: Comparison) -> Iterator[Caution]:

@@ -269,7 +269,10 @@ class Resource(Protocol):
         The warning becomes an event, and shows in status and validation until it is cleared or the resource is started
         again. Repeating the call has no further effect.
 
-        The key ``durability:NAME`` reports a setting that voids durability.
+        The key ``durability:NAME`` reports a setting that voids durability. ``move-loses-data:NAME`` reports data that
+        only this node has: a planned move then needs ``--force``, and one that has begun returns to this node.
+        ``stop-loses-data:NAME`` also guards stops and restarts. ``data-lost:NAME`` reports a loss, and stays on every
+        node until ``cluster group clear-failures``.
         """
 
     def clear_warning(self, key: str) -> None:
