@@ -27,18 +27,18 @@ from benchmarks.support.prediction import predicted_outage
 from clussvc.model.settings import AUTO, AUTO_START_MS
 from cluster_cli.lab.lab import Lab
 from tests.lab.replicated_database import GROUP, Database
-from tests.releases.released import RELEASES, released
+from tests.releases.released import PREVIOUS, released
 
 
 def _previous_release(lab: Lab) -> Managed:
     for node in lab.nodes:
-        node.release = released(RELEASES[-1].commit)
+        node.release = released(PREVIOUS.commit)
     return Managed(lab)
 
 
 CRASH_CONTENDERS: Final[dict[str, Callable[[Lab], MariaDB]]] = {
     "clussvc": Managed,
-    f"clussvc@{RELEASES[-1].commit}": _previous_release,
+    f"clussvc@{PREVIOUS.commit}": _previous_release,
     "clussvc-lan": partial(Managed, profile="lan"),
     "pacemaker": PacemakerMariaDB,
     "pacemaker-tuned": partial(PacemakerMariaDB, tuned=True),

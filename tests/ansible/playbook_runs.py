@@ -10,10 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.model.levels import LEVEL_MAX
 from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.ansible.control_machine import RELEASE_DIRECTORY, ControlMachine
-from tests.releases.released import RELEASES, released
+from tests.releases.released import PREVIOUS, released
 
 SITE = Path(__file__).with_name("site.yml")
 UPGRADE = "clussvc.cluster.upgrade"
@@ -168,10 +167,9 @@ def test_package_is_installed_from_a_repository(control):
 
 
 def test_previous_release_is_upgraded():
-    """This test has its own lab, which starts with the code of the last release that has a lower level."""
-    previous = [release for release in RELEASES if release.level < LEVEL_MAX][-1]
+    """This test has its own lab, which starts with the code of the previous release."""
     with control_machine(3) as control:
-        package = control.package(previous.version, released(previous.commit))
+        package = control.package(PREVIOUS.version, released(PREVIOUS.commit))
         for node in sorted(THREE):
             control.lab("on", node, "dpkg", "--install", str(package))
             setup = "OLD /create /quorum:majority /profile:wan"
@@ -192,6 +190,6 @@ def test_previous_release_is_upgraded():
         assert {"1.0"} == running_releases(control)
         assert "Online" == control.cluster("NODE1", "group", "WEB")[0]["state"]
         assert "Set force" in control.ansible(*raise_level).output
-        assert previous.level == control.cluster("NODE1", "/version")["level"]
+        assert PREVIOUS.level == control.cluster("NODE1", "/version")["level"]
         assert control.succeed(*raise_level, "-e", "force=true").changed
-        assert previous.level < control.cluster("NODE1", "/version")["level"]
+        assert PREVIOUS.level < control.cluster("NODE1", "/version")["level"]

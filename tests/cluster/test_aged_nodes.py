@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import Lab
+from tests.cluster.ageing import WRAP, AgedServices, incarnations
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
-from tests.releases.ageing import WRAP, AgedServices, incarnations
 
 TWO_LEASES = 40
 """The number of heartbeats in two leases of ``LONG_LEASE``."""

@@ -65,12 +65,10 @@ class Site(Database):
 
 
 @contextlib.contextmanager
-def running_site(directory: Path, count: int = 3, release: Path | None = None) -> Iterator[Site]:
+def running_site(directory: Path, count: int = 3) -> Iterator[Site]:
     """Start machines whose replicas are in sync."""
     with tempfile.TemporaryDirectory(prefix="clussvc-shared-") as shared, Lab(nodes=count, directory=directory) as lab:
         shutil.chown(shared, "postgres")
-        for node in lab.nodes:
-            node.release = release
         site = Site(lab)
         site.shared = Path(shared)
         (site.cluster.form if count > 1 else site.cluster.create)("vm")

@@ -3,22 +3,17 @@
 Standard input has the lines as JSON. The program adds the combinations of options that the release declares.
 """
 
-import importlib
 import itertools
 import json
 import sys
-from pathlib import Path
+
+from cluster_cli.cluster_exe import syntax as cluster
+from cluster_cli.nlb import syntax as nlb
 
 NLB_ARGUMENTS = (
     "", "FARM", "FARM:N1", "all", "all local", "all global", "80", "80 FARM:N1", "FARM N1", "FARM add RULE",
     "FARM set RULE", "FARM remove RULE", "FARM N1 80 50",
 )  # fmt: skip
-
-
-def module(*names):
-    """Import the first module that the release has. An editable installation would also find those of the clone."""
-    name = next(name for name in names if Path(f"{name.replace('.', '/')}.py").exists())
-    return importlib.import_module(name)
 
 
 def spellings(option):
@@ -60,7 +55,7 @@ def nlb_lines(syntax):
 
 
 def meaning(parsed):
-    """Return the parts of a parsed line that all releases have."""
+    """Return the parts of a parsed line that give its meaning."""
     args = list(parsed.args if hasattr(parsed, "args") else parsed.words)
     if hasattr(parsed, "command"):
         where = {"object": "nlb", "cluster": parsed.scope.cluster}
@@ -74,8 +69,6 @@ def meaning(parsed):
 
 
 def main():
-    cluster = module("cluster_cli.cluster_exe.syntax", "cluster_cli.grammar.syntax", "cluster_cli.syntax")
-    nlb = module("cluster_cli.nlb.syntax", "cluster_cli.nlb_syntax")
     accepted = []
     for line in (*json.load(sys.stdin), *cluster_lines(cluster), *nlb_lines(nlb)):
         try:

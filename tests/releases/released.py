@@ -32,6 +32,9 @@ RELEASES = (
     Release("0.4.0", "45f84a33", 3),
     Release("0.5.0", "672c1f98", 4),
 )
+"""Every release whose stored data must open."""
+PREVIOUS = RELEASES[-1]
+"""The only release that runs beside this one, and whose manual must still hold."""
 LONG_PROFILE = "wan"
 """The only timing profile with a long lease that every release knows."""
 

@@ -1,25 +1,22 @@
-"""Load-balancing hosts of earlier releases converge with current hosts during a rolling upgrade."""
+"""Load-balancing hosts of the previous release converge with current hosts during a rolling upgrade."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.lab.nlb_farm import open_farm
-from tests.releases.released import LONG_PROFILE, RELEASES, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 
 HOSTS = ("NODE1", "NODE2", "NODE3")
 
 
-@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda release: release.version)
-def test_hosts_of_both_releases_share_the_clients(directory: Path, release) -> None:
-    """The new host also takes over from old hosts that are stopped, although 0.2.0 cannot answer its claims."""
-    with Lab(directory=directory / release.version, nodes=3) as lab:
+def test_hosts_of_both_releases_share_the_clients(directory: Path) -> None:
+    """The new host also takes over from old hosts that are stopped."""
+    with Lab(directory=directory, nodes=3) as lab:
         for node in lab.nodes:
-            node.release = released(release.commit)
+            node.release = released(PREVIOUS.commit)
         farm = open_farm(ConsistentCluster(lab), LONG_PROFILE, HOSTS)
         farm.wait_converged(*HOSTS)
         lab[1].crash()

@@ -1,4 +1,4 @@
-"""The examples and Python names in the documentation of earlier releases work with this release."""
+"""The examples and Python names in the documentation of the previous release work with this release."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ import socket
 
 import pytest
 
-from clussvc.admin.client import connect
 from clussvc.admin.server import AdminServer
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
@@ -25,7 +24,7 @@ from tests.adapters.resources.conftest import Driver, spec
 from tests.cli.fake_access import FakeAccess
 from tests.docs import test_examples as checks
 from tests.docs.pages import code_blocks, code_spans, prose
-from tests.releases.released import RELEASES, released
+from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
 
@@ -39,7 +38,6 @@ API_MODULES = (
 )
 """The documented classes and functions of these modules are public, with all their methods and arguments."""
 
-NAMES_AN_OPTION = {"cluster restype /check"}
 LACKS_THE_FIRST_WORD = {
     "nlb drain FARM [NODE]",
     "nlb rules FARM",
@@ -48,8 +46,6 @@ LACKS_THE_FIRST_WORD = {
     "nlb stop FARM [NODE]",
 }
 """The command reference means 'cluster nlb ...'."""
-NOT_COMMAND_LINES = {"0.2.0": NAMES_AN_OPTION, "0.4.0": LACKS_THE_FIRST_WORD}
-"""The inline code of each release that only resembles a command line."""
 
 TITLES = {
     "script": "store.py",
@@ -57,17 +53,11 @@ TITLES = {
     "entry-point": "marker-file/pyproject.toml",
     "quorum-type": "locked_file.py",
 }
-"""From 0.3.0 on, the examples have these titles instead of labels."""
-
-
-@pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.version)
-def release(request):
-    return request.param
 
 
 @pytest.fixture(scope="module")
-def old(release):
-    return released(release.commit)
+def old():
+    return released(PREVIOUS.commit)
 
 
 @functools.cache
@@ -75,14 +65,9 @@ def pages(old):
     return [old / "README.md", *sorted((old / "docs").rglob("*.md"))]
 
 
-def first_page(old, *names):
-    """Return the first of these pages that the release has."""
-    return next(old / "docs" / name for name in names if (old / "docs" / name).exists())
-
-
 def labelled(old, label):
-    page = first_page(old, "reference/writing-resources.md", "writing-resources.md").read_text()
-    return re.search(rf"^```\w+ (?:{label}|title=.{TITLES[label]}.)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1]
+    page = "\n".join(page.read_text() for page in pages(old))
+    return re.search(rf"^```\w+ title=.{TITLES[label]}.\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1]
 
 
 def command_lines(old):
@@ -94,7 +79,7 @@ def command_lines(old):
                 yield from (line.removeprefix("$ ") for line in lines if language == "sh" or line.startswith("$ "))
 
 
-def test_commands_parse_and_name_existing_types_and_properties(release, old):
+def test_commands_parse_and_name_existing_types_and_properties(old):
     check_of = {
         "cluster": checks.test_cluster_command_parses,
         "nlb": checks.test_nlb_command_and_its_port_rules_parse,
@@ -110,7 +95,7 @@ def test_commands_parse_and_name_existing_types_and_properties(release, old):
             failures[line] = error
 
     assert len(lines) > 100
-    assert set(failures) == NOT_COMMAND_LINES.get(release.version, set()), failures
+    assert set(failures) == LACKS_THE_FIRST_WORD, failures
 
 
 def test_node_configuration_file_loads(old, tmp_path):
@@ -120,16 +105,10 @@ def test_node_configuration_file_loads(old, tmp_path):
 
 
 def test_api_examples_run(old, tmp_path, monkeypatch, capsys):
-    page = first_page(old, "reference/api.md", "programs.md", "tasks/remote-administration.md")
-    is_first_release = page.stem == "remote-administration"
+    page = old / "docs/reference/api.md"
     examples = "\n".join(re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL))
     monkeypatch.setenv("CLUSSVC_SOCKET", f"{tmp_path}/s")
     with AdminServer(FakeAccess("PAYROLL"), tmp_path / "s"):
-        if is_first_release:  # Its examples assume a group, and a saved connection to the cluster.
-            with connect() as cluster:
-                cluster.change("Group", "create", "WEB")
-                cluster.change("Group", "set_private", "WEB", [{"name": "Release", "text": "41"}], [])
-            examples = examples.replace('connect("PAYROLL")', "connect()")
         exec(examples.replace("/run/clussvc/admin.sock", f"{tmp_path}/s"), {})
     output = capsys.readouterr().out
     assert output
@@ -197,8 +176,6 @@ def missing_names(definitions, today):
 @pytest.mark.parametrize("module", API_MODULES)
 def test_public_names_and_arguments_exist(old, module):
     path = old / f"{module.replace('.', '/')}.py"
-    if not path.exists():
-        pytest.skip("the module is newer than this release")
     tree, today = ast.parse(path.read_text()), importlib.import_module(module)
     exported = [
         name.value

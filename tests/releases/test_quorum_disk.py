@@ -1,29 +1,25 @@
-"""A node of an earlier release and a current node share a quorum disk, and either can own it."""
+"""A node of the previous release and a current node share a quorum disk, and either can own it."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
-from tests.releases.released import LONG_PROFILE, RELEASES, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 
-@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda release: release.version)
-def test_each_release_works_with_the_other_as_disk_owner(directory: Path, release) -> None:
-    with Lab(directory=directory / release.version, nodes=2) as lab:
+def test_each_release_works_with_the_other_as_disk_owner(directory: Path) -> None:
+    with Lab(directory=directory, nodes=2) as lab:
         old, new = lab.nodes
-        old.release = new.release = released(release.commit)
+        old.release = new.release = released(PREVIOUS.commit)
         cluster = ConsistentCluster(lab)
         cluster.form(LONG_PROFILE, quorum=str(lab.directory / "quorum.disk"))
         replace_release(cluster, new, None)
         cluster.wait_all_up()
         cluster.command("group", "OLD-OWNER", "/create", on=new)
-        old_access = None if release.level < 2 else ""  # 0.2.0 does not report its access to the disk.
-        assert cluster.query("/quorum", on=new)["seen_by"] == {"NODE1": old_access, "NODE2": ""}
+        assert cluster.query("/quorum", on=new)["seen_by"] == {"NODE1": "", "NODE2": ""}
 
         old.stop_service()
         old.wait_service_exit()

@@ -1,62 +1,24 @@
 """A running service keeps working when its files are replaced by those of another release, as pip does."""
 
-import os
-import subprocess
-import sys
-from pathlib import Path
-
 import pytest
 
 from clussvc import __version__
 from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
-from tests.releases.released import RELEASES, released
+from tests.releases.released import PREVIOUS, released
 from tests.releases.test_running_operations import lines_of, start_application, write_program
-
-UNPINNED = next(release for release in RELEASES if release.version == "0.4.0")
-"""The last release that imports whatever is installed."""
-SERVICE = ["service.main", "service.daemon"]
-MONITOR = ["service.monitor_main"]
-TYPES = [
-    "resources.types.application.generic_application",
-    "resources.types.network.ip_address",
-    "resources.types.network.network_name",
-    "resources.types.disk.physical_disk",
-    "resources.types.script.generic_script",
-    "resources.types.leadership",
-]
-OPERATIONS = ["admin.operations.in_service", "operations.kinds.rolling_restart", "admin.deployment.instances"]
-LOADED = {
-    "idle service": SERVICE,
-    "used service": SERVICE + TYPES + OPERATIONS,
-    "idle monitor": MONITOR,
-    "used monitor": MONITOR + TYPES,
-}
-
-
-@pytest.mark.suite("compatibility")
-@pytest.mark.parametrize("process", LOADED)
-def test_every_late_import_of_release_0_4_0_succeeds(tmp_path, process):
-    site = tmp_path / "site"
-    site.symlink_to(released(UNPINNED.commit))
-    program = Path(__file__).with_name("late_imports.py")
-    argv = [sys.executable, program, site, REPOSITORY, *(f"clussvc.{name}" for name in LOADED[process])]
-
-    failures = subprocess.check_output(argv, env=os.environ | {"PYTHONPATH": str(site)}, text=True)
-
-    assert not failures, f"{failures}See clussvc/moved_modules.py."
 
 
 @pytest.mark.parametrize("direction", ["upgrade", "downgrade"])
 def test_services_keep_working_after_a_patch_run_has_replaced_their_files(directory, monkeypatch, direction):
     """Lab nodes have no systemd, so the run cannot restart their services."""
-    releases = [(UNPINNED.version, released(UNPINNED.commit)), (__version__, REPOSITORY)]
+    releases = [(PREVIOUS.version, released(PREVIOUS.commit)), (__version__, REPOSITORY)]
     (version, before), (_, after) = releases if direction == "upgrade" else reversed(releases)
     monkeypatch.setattr(Node, "starter", None)  # A preloaded service would already have some of the late modules.
     with Lab(directory=directory / direction) as lab:
         for node in lab.nodes:
             node.release = lab.directory / f"site-{node.name}"
-            node.release.symlink_to(released(UNPINNED.commit))
+            node.release.symlink_to(released(PREVIOUS.commit))
         cluster = ConsistentCluster(lab)
         cluster.form("vm")  # By the earlier release, so that both support its functional level.
         for node in lab.nodes if direction == "downgrade" else ():

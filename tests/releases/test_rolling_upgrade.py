@@ -1,8 +1,7 @@
-"""Rolling upgrade: a cluster of each earlier release is upgraded node by node while a client uses its service."""
+"""Rolling upgrade: a cluster of the previous release is upgraded node by node while a client uses its service."""
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,24 +15,20 @@ from cluster_cli.lab.lab import Lab, Node, eventually
 from cluster_cli.lab.probe import longest_gap
 from tests.cluster.consistent import ConsistentCluster
 from tests.lab.cluster import Cluster
-from tests.releases.released import LONG_PROFILE, RELEASES, Release, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 
 GAP_S_MAX = 5.0
 """A planned move takes some tenths of a second, or more on a busy host. Waiting for a lease or a person takes
 longer.
 """
-LATEST = pytest.param(RELEASES[-1], marks=pytest.mark.suite("services"))
 
-
-@pytest.fixture(scope="module", params=[*RELEASES[:-1], LATEST], ids=lambda each: each.version)
-def release(request: pytest.FixtureRequest) -> Release:
-    return request.param
+pytestmark = pytest.mark.suite("services")
 
 
 @pytest.fixture(scope="module")
-def old(release: Release) -> Path:
+def old() -> Path:
     """The directory of the older release."""
-    return released(release.commit)
+    return released(PREVIOUS.commit)
 
 
 @pytest.fixture(scope="module")
@@ -67,7 +62,7 @@ def replace_release(cluster: Cluster, node: Node, release: Path | None) -> None:
     cluster.wait_all_up()
 
 
-def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Release) -> None:
+def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path) -> None:
     """No configuration is lost, all nodes converge, commands of either release work on nodes of either release, and
     clients see only the outages of planned moves.
     """
@@ -89,13 +84,7 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
             asked.release = before
         if replaced is lab[2]:
             upgrade = lab[2].cluster("/upgrade")
-            if release.level < LEVEL_MAX:
-                assert f"supports only level {release.level}" in upgrade.stderr
-            else:
-                assert "already" in upgrade.stdout, upgrade
-            report = lab[2].cluster("--output=json", "validate").stdout
-            unchecked = re.search(f"{lab[3].name}: The host was not checked: .*runs an earlier release", report)
-            assert bool(unchecked) == (release.level < 2), report
+            assert f"supports only level {PREVIOUS.level}" in upgrade.stderr
     cluster.command("group", GROUP, f"/moveto:{lab[2].name}", "/wait:60")
     probe.wait_answered(since_s=time.monotonic())
     gap = longest_gap(probe.stop(), since_s=start_s)

@@ -1,4 +1,4 @@
-"""This release finishes the operations that an earlier one has begun."""
+"""This release finishes the operations that the previous one has begun."""
 
 from __future__ import annotations
 
@@ -11,14 +11,11 @@ import pytest
 from clussvc import __version__, api
 from clussvc.admin.client import connect
 from clussvc.api.results.operations import OperationRow
-from clussvc.model.operations import OPERATIONS_LEVEL
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.lab.cluster import Cluster
-from tests.releases.released import LONG_PROFILE, RELEASES, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
-
-WITH_OPERATIONS = [release for release in RELEASES if release.level >= OPERATIONS_LEVEL]
 
 APPLICATION = """#!/bin/sh
 echo "$(hostname) $1" >>{directory}/starts
@@ -35,12 +32,12 @@ until test "$(wc -l <{directory}/updates)" -lt 2 || test -e {directory}/continue
 """The update of the second node waits for that file too."""
 
 
-@pytest.fixture(params=WITH_OPERATIONS, ids=lambda release: release.version)
-def cluster(directory: Path, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+@pytest.fixture
+def cluster(directory: Path) -> Iterator[Cluster]:
     """Three nodes of the older release."""
     with Lab(directory=directory / str(len(list(directory.iterdir())))) as lab:
         for node in lab.nodes:
-            node.release = released(request.param.commit)
+            node.release = released(PREVIOUS.commit)
         made = ConsistentCluster(lab)
         made.form(LONG_PROFILE)
         yield made

@@ -1,4 +1,4 @@
-"""An older cluster with PostgreSQL replicas and a file server is upgraded under load, and loses no write."""
+"""A cluster of 0.5.0 with PostgreSQL replicas and a file server is upgraded under load, and loses no write."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from cluster_cli.lab.lab import NETWORK, Lab, environment, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
-from tests.releases.released import LONG_PROFILE, RELEASES, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 pytestmark = pytest.mark.skipif(
@@ -63,12 +63,11 @@ def start_writer(lab, stack):
     return lambda: acknowledged.read_text().split("\n")[:-1]
 
 
-@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda release: release.version)
-def test_upgrade_node_by_node_and_then_to_the_newest_level(directory, release):
+def test_upgrade_node_by_node_and_then_to_the_newest_level(directory):
     directory.chmod(0o755)  # Servers run under their own accounts.
-    with Lab(directory=directory / release.version) as lab:
+    with Lab(directory=directory) as lab:
         for node in lab.nodes:
-            node.release = released(release.commit)
+            node.release = released(PREVIOUS.commit)
         database = Database(lab, cluster=ConsistentCluster(lab))
         cluster = database.cluster
         cluster.form(LONG_PROFILE)

@@ -1,4 +1,4 @@
-"""Stored data: the current release opens the data of each earlier release, and vice versa."""
+"""Stored data: the current release opens the data of each earlier release, and the previous one opens ours."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
-from tests.releases.released import LONG_PROFILE, RELEASES, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, RELEASES, released
 
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
@@ -37,7 +37,8 @@ def test_a_single_node_restores_everything_from_its_log(directory, old, kind):
         if kind == "snapshot":
             eventually((node.data / "log/raft.snapshot").exists, "the older release makes a snapshot")
 
-        for release, name in ((None, "NEW"), (old, "OLD")):
+        downgrades = [(old, "OLD")] if old.name == PREVIOUS.commit else []
+        for release, name in ((None, "NEW"), *downgrades):
             node.stop_service()
             node.wait_service_exit()
             for file in node.data.glob("cluster.db*"):

@@ -8,7 +8,6 @@ from cluster_cli.lab.lab import NETWORK, eventually
 from tests.lab.replicated_database import MOUNT_POINT
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
 from tests.postgresql.interruptions import await_operation, begin
-from tests.releases.released import RELEASES, released
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, needs_pgbackrest]
 
@@ -61,17 +60,3 @@ def test_latest_drops_no_commit_of_a_running_database(directory):
 
         assert "7" == site.sql("table later")
         assert not client.lost(site.primary, MOUNT_POINT)
-
-
-def test_the_command_runs_the_steps_for_a_node_of_release_0_3_0(directory):
-    with running_site(directory / "old", 1, released(RELEASES[2].commit)) as site:
-        assert site.lab[1].cluster("operation", "list").returncode
-        site.do("setup-backups", "--repository", site.repository)
-        target = "--lsn", site.sql("select pg_current_wal_insert_lsn()")
-        site.sql("create table later as select 7")
-
-        site.do("restore", *target, "--force")
-        assert "t" == site.sql("select to_regclass('later') is null")
-
-        site.do("restore", "--undo", "--force")
-        assert "7" == site.sql("table later")

@@ -35,7 +35,6 @@ class Coordinator:
             values = [assigned("AutoFailbackType", 1), assigned("FailbackDelay", 0)]
             world.send(api.group.set_properties("APP", values, []))
         if self.scenario == "long-names":
-            # In release 0.4.0, the state is then nearly full, and the report lacks moves.
             for number in range(13):
                 name = f"{number}{'é' * 253}"
                 world.send(api.group.create(name))

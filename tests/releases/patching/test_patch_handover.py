@@ -1,4 +1,4 @@
-"""Clusters upgrade with ``cluster patch``, so a run and its jobs pass between 0.4.0 and this release at any point."""
+"""Clusters upgrade with ``cluster patch``, so a run and its jobs pass between 0.5.0 and this release at any point."""
 
 import json
 import os
@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY
-from tests.releases.released import released
+from tests.releases.released import PREVIOUS, released
 
 ERRORS = {
     "failback": None,
@@ -21,16 +21,16 @@ ERRORS = {
 }
 
 SERVICE = """
-import importlib, os, pathlib, subprocess, sys
+import os, pathlib, subprocess, sys
 from clussvc import api
+from clussvc.patching.node import jobs
 from tests.operations.harness import World
 
-package, job_package, job_release, directory, command = sys.argv[1:]
-jobs = importlib.import_module(f"{package}.jobs")
+job_release, directory, command = sys.argv[1:]
 
 def launch(path, unit):
     environment = os.environ | {"PYTHONPATH": job_release}
-    argv = [sys.executable, "-m", f"{job_package}.job_main", path]
+    argv = [sys.executable, "-m", "clussvc.service.patching.job_main", path]
     subprocess.run(argv, cwd=job_release, env=environment, check=True)
     return ""
 
@@ -50,7 +50,7 @@ print(world.finish(1)["error"]["message"])
 
 @pytest.fixture(params=["old first", "new first"])
 def releases(request):
-    old = released("45f84a33")
+    old = released(PREVIOUS.commit)
     return (old, REPOSITORY) if request.param == "old first" else (REPOSITORY, old)
 
 
@@ -85,8 +85,7 @@ def test_a_run_ends_the_same_wherever_the_other_release_takes_over(releases, sce
 
 def test_a_service_runs_the_job_process_of_the_other_release(releases, tmp_path):
     service, job = releases
-    packages = ["clussvc.patching.node" if path == REPOSITORY else "clussvc.service.patching" for path in releases]
 
-    (error,) = python(service, "-c", SERVICE, *packages, job, tmp_path / "patch", "echo $CLUSSVC_PATCH_STEP; exit 7")
+    (error,) = python(service, "-c", SERVICE, job, tmp_path / "patch", "echo $CLUSSVC_PATCH_STEP; exit 7")
 
     assert "post-update hook failed on NODE2: the command exited with status 7. Its last output was 'after'" in error

@@ -54,7 +54,6 @@ def test_a_creation_that_fails_names_the_next_step(dist, tmp_path):
 
 
 def test_upgrade_under_load_restarts_resources_only_in_planned_moves(dist, deb, previous_deb, tmp_path):
-    # The previous package needs the Python of the machine that built it.
     with three_machines(tmp_path, Path("/"), dist) as network:
         first = network.hosts["node1"]
         _everywhere(network, f"dpkg -i /srv/dist/previous/{previous_deb.name}")
@@ -83,7 +82,7 @@ def test_upgrade_under_load_restarts_resources_only_in_planned_moves(dist, deb, 
         # The next installation deletes the unused previous release, but the script's stored path must keep working.
         owner = network.hosts[network.serving()]
         owner.sh("cluster res Script /offline /wait:60")
-        owner.sh("/var/lib/dpkg/info/clussvc.postinst configure; test ! -e /usr/lib/clussvc/0.1.0-*/bin")
+        owner.sh("/var/lib/dpkg/info/clussvc.postinst configure; test ! -e /usr/lib/clussvc/0.5.0*/bin")
         assert "Online" in owner.sh("cluster res Script /online /wait:60")
 
 

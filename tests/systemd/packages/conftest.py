@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY
+from tests.releases.released import PREVIOUS
 from tests.systemd.packages.archive import MIRROR
 
-PREVIOUS_RELEASE = "9b6ec63"
 RENUMBER = """
 dpkg-deb -R "$1" next
 sed -i "s/$(dpkg-deb -f "$1" Version)/99-1/" next/DEBIAN/control next/DEBIAN/postinst
@@ -45,7 +45,7 @@ def previous_deb(dist, tmp_path_factory):
     if not any(made.glob("*.deb")):
         clone = tmp_path_factory.mktemp("previous")
         subprocess.run(["git", "clone", "-q", "--no-checkout", REPOSITORY, clone], check=True)
-        subprocess.run(["git", "-C", clone, "checkout", "-q", PREVIOUS_RELEASE], check=True)
+        subprocess.run(["git", "-C", clone, "checkout", "-q", PREVIOUS.commit], check=True)
         subprocess.run([clone / "script/build-deb", made], check=True)
     return next(made.glob("*.deb"))
 

@@ -1,4 +1,4 @@
-"""Real services that start as if they had been sending heartbeats for years. This works for earlier releases too."""
+"""Real services that start as if they had been sending heartbeats for years."""
 
 from __future__ import annotations
 
