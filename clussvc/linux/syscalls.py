@@ -10,7 +10,6 @@ import contextlib
 import ctypes
 import os
 import socket
-import struct
 import time
 from collections.abc import Iterator
 
@@ -23,9 +22,6 @@ _PR_SET_TIMERSLACK = 29
 _PR_GET_TIMERSLACK = 30
 _PR_SET_CHILD_SUBREAPER = 36
 _PR_GET_CHILD_SUBREAPER = 37
-_IN_MODIFY = 2
-_INOTIFY_EVENT = struct.Struct("iIII")
-_PUNCH_HOLE_KEEP_SIZE = 3
 _CLONE_NEWUTS = 0x04000000
 _TFD_TIMER_ABSTIME = 1
 _TFD_NONBLOCK_CLOEXEC = 0o4000 | 0o2000000
@@ -117,38 +113,6 @@ def get_timer_slack() -> int:
 def set_timer_slack(slack_ns: int) -> None:
     """Set the timer slack of the calling thread, which its future threads and processes inherit."""
     _quick.prctl(_PR_SET_TIMERSLACK, ctypes.c_ulong(slack_ns), 0, 0, 0)
-
-
-def make_inotify() -> int:
-    """Return a non-blocking inotify descriptor."""
-    return _check(LIBC.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), "inotify_init1")
-
-
-def watch_changes(descriptor: int, path: str) -> None:
-    """Watch a file, or the files in a directory, for writes."""
-    _check(LIBC.inotify_add_watch(descriptor, os.fsencode(path), _IN_MODIFY), "inotify_add_watch")
-
-
-def read_changes(descriptor: int) -> set[str] | None:
-    """Return the names of the files that were written in the watched directories; None if events were lost."""
-    names: set[str] = set()
-    try:
-        events = os.read(descriptor, 1 << 20)
-    except BlockingIOError:
-        return names
-    offset = 0
-    while offset < len(events):
-        watch, _, _, length = _INOTIFY_EVENT.unpack_from(events, offset)
-        if watch < 0:
-            return None
-        offset += _INOTIFY_EVENT.size + length
-        names.add(os.fsdecode(events[offset - length : offset].rstrip(b"\0")))
-    return names
-
-
-def punch_hole(descriptor: int, length: int) -> None:
-    """Deallocate the beginning of a file, which then reads as zeros. The size of the file stays the same."""
-    _check(LIBC.fallocate(descriptor, _PUNCH_HOLE_KEEP_SIZE, ctypes.c_int64(0), ctypes.c_int64(length)), "fallocate")
 
 
 def make_boottime_timer() -> int:

@@ -62,7 +62,7 @@ from clussvc.monitor.isolation import arguments
 from clussvc.monitor.isolation.rate_limit import RateLimit
 from clussvc.monitor.notices import NoticeLimiter, notice_text
 from clussvc.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
-from clussvc.monitor.process.output_files import OutputFiles
+from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
 from clussvc.monitor.wait import poll_until_true
 from clussvc.resources.sdk.finished_command import FinishedCommand
@@ -152,7 +152,7 @@ class ResourceHandle:
         pool: CallPool,
         undo_log: UndoLog,
         cgroups: MonitorCgroups,
-        outputs: OutputFiles,
+        outputs: Outputs,
     ) -> None:
         self.spec = spec
         self._run_dir = run_folder
@@ -655,27 +655,20 @@ class ResourceHandle:
     ) -> FinishedCommand:
         arguments.check_duration("limit_ms", limit_ms)
         run_as = _run_as(user, group, limits, host_name)
-        output, theirs = without_abort(self._outputs.begin)  # The tempfile module has a lock that all calls share.
+        spool = self._outputs.for_command()
+        with open(without_abort(spool.open), "wb") as output:
+            process = self._spawn(words, folder, environment, output.fileno(), run_as)
         try:
-            try:
-                process = self._spawn(words, folder, environment, theirs, run_as)
-            finally:
-                os.close(theirs)
-            try:
-                with self._lock:
-                    self._commands[process] = self._pool.current()
-                status = process.wait(limit_ms)
-                if status is None:
-                    raise ClusterError(
-                        "command-stuck",
-                        f"{words[0]} {NOT_FINISHED} {limit_ms} ms and was killed",
-                        retryable=True,
-                    )
-            finally:
-                self._end_command(process)
-            return FinishedCommand(status=status, output=masking.read_tail(output, OUTPUT_BYTES_MAX).strip())
+            with self._lock:
+                self._commands[process] = self._pool.current()
+            status = process.wait(limit_ms)
+            if status is None:
+                message = f"{words[0]} {NOT_FINISHED} {limit_ms} ms and was killed"
+                raise ClusterError("command-stuck", message, retryable=True)
         finally:
-            self._outputs.end(output)
+            self._end_command(process)
+        tail, _ = spool.recent()
+        return FinishedCommand(status=status, output=masking.decoded_tail(tail, OUTPUT_BYTES_MAX).strip())
 
     def last_output(self, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
         return self._resource_log.last_output(limit_bytes, self._printed_before_run)

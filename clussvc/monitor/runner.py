@@ -95,7 +95,7 @@ from clussvc.monitor.logs import script_output
 from clussvc.monitor.main_loop import MainLoop
 from clussvc.monitor.poll_schedule import PollSchedule
 from clussvc.monitor.process.cgroups import MonitorCgroups
-from clussvc.monitor.process.output_files import OutputFiles
+from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.reaper import OrphanReaper
 from clussvc.monitor.process.spawner import Spawner
 from clussvc.monitor.process.tags import ProcessTags
@@ -159,7 +159,7 @@ class ResourceMonitor(HandleSink):
             self._checkpoints,
             can_freeze=lambda: not self._cgroups.freezer_problem,
         )
-        self._outputs = OutputFiles(run_directory)
+        self._outputs = Outputs(run_directory)
         self._spawner = Spawner(self._gate.lock, tags, self._cgroups.sort_soon)
         self._schedule = PollSchedule(lambda polls: self._loop.post(lambda: self._states.poll_all(polls)))
         self._states = StateTable(
@@ -316,6 +316,7 @@ class ResourceMonitor(HandleSink):
 
     def redirect_script_output(self) -> None:
         """Send what this process prints on behalf of a resource to the log of that resource."""
+        self._outputs.capture_standard_streams()
         script_output.redirect(self._outputs.logs, self._current_resource)
 
     def _current_resource(self) -> ResourceId | None:

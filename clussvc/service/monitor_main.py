@@ -71,7 +71,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = _parser().parse_args(arguments)
     service = ParentService()
     reset_priority()
-    faulthandler.enable(file=sys.stderr, all_threads=True)
+    faulthandler.enable(file=os.dup(2), all_threads=True)  # Descriptor 2 becomes a pipe.
     if os.readlink("/proc/self") != str(os.getpid()):
         print(
             "/proc belongs to another PID namespace, so processes cannot be found; mount this namespace's /proc",

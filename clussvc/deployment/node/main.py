@@ -116,7 +116,7 @@ class _Runner:
 
     @contextlib.contextmanager
     def _logged(self, title: str) -> Iterator[Output]:
-        output = HookOutput(self._run, self._record, self._job)
+        output = HookOutput(self._run, self._job)
         output.mark(f"{title} started")
         try:
             with _start_errors():

@@ -14,6 +14,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.monitor.logs.collector import FREE_BYTES_MIN
 from clussvc.monitor.logs.resource_log import BURST_BYTES, ResourceLog
 from clussvc.monitor.logs.secret_filter import SecretFilter
+from clussvc.monitor.logs.spool import PipeReader
 from clussvc.monitor.logs.store import StoredLog, store_directory
 from clussvc.resources.sdk.output_tail import with_output
 
@@ -62,11 +63,11 @@ class CallerOutput(Output):
 class HookOutput(Output):
     """The output of a hook. It has a log file of its own, because the monitor writes that of the program."""
 
-    def __init__(self, run: Path, record: CommandRecord, job: Job) -> None:
+    def __init__(self, run: Path, job: Job) -> None:
         super().__init__()
         self._directory = store_directory(run)
         self._stored = StoredLog(self._directory, ResourceId(f"{job.spec.resource}{INSTANCE_SIGN}hooks"))
-        self._log = ResourceLog(record.output, lambda: None)
+        self._log = ResourceLog(PipeReader(), lambda: None)
         self._tail = ""
 
     def mark(self, text: str) -> None:

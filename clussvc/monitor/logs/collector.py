@@ -1,6 +1,6 @@
 """Log collector: moves the lines of a monitor's resources into the node's log store.
 
-Only the thread of :mod:`clussvc.monitor.process.output_files` collects, and no other thread waits for it. A
+Only the thread of :mod:`clussvc.monitor.process.outputs` collects, and no other thread waits for it. A
 slow or full disk therefore costs log lines and nothing else.
 """
 
@@ -11,7 +11,7 @@ import os
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -20,6 +20,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
 from clussvc.monitor.logs import store
 from clussvc.monitor.logs.resource_log import ResourceLog
+from clussvc.monitor.logs.spool import PipeReader
 from clussvc.monitor.logs.store import Line, StoredLog
 
 ROUND_BYTES_MAX: Final = 4 << 20
@@ -34,13 +35,12 @@ _NO_ROOM: Final = b"lines are missing here: the disk of the data directory was f
 class LogCollector:
     """The logs of one monitor's resources."""
 
-    def __init__(self, run_dir: Path, wake: Callable[[], None]) -> None:
+    def __init__(self, run_dir: Path, reader: PipeReader, wake: Callable[[], None]) -> None:
         """``wake`` makes the collecting thread call ``collect``."""
-        self.spool_directory = run_dir / "log"
+        self._reader = reader
         self._store = store.store_directory(run_dir.parent)
         self._wake = wake
         self._logs: dict[ResourceId, ResourceLog] = {}
-        self._creating = threading.Lock()
         self._closed: set[ResourceId] = set()
         self._closing = threading.Lock()
         """Guards ``_closed``. It is never held during disk access."""
@@ -56,8 +56,7 @@ class LogCollector:
         """Return the log of a resource. Any thread may call this."""
         log = self._logs.get(resource)
         if log is None:
-            path = self.spool_directory / store.file_name(resource)
-            log = self._logs.setdefault(resource, ResourceLog(path, partial(self._request, resource)))
+            log = self._logs.setdefault(resource, ResourceLog(self._reader, partial(self._request, resource)))
         return log
 
     def open(self, resource: ResourceId) -> None:
@@ -66,18 +65,14 @@ class LogCollector:
             self._closed.discard(resource)
 
     def close(self, resource: ResourceId) -> None:
-        """Have the memory and the spool file of a resource released once its last lines are stored."""
+        """Have the memory of a resource released once its last lines are stored."""
         with self._closing:
             self._closed.add(resource)
         self._wake()
 
     def open_output(self, resource: ResourceId) -> int:
         """Return a descriptor for the output of a process, which the caller must close. Raises OSError."""
-        log = self.log_of(resource)
-        if log.has_spool:
-            return log.open_output()
-        with self._creating:
-            return log.open_output()
+        return self.log_of(resource).spool.open()
 
     def _request(self, resource: ResourceId) -> None:
         if resource not in self._due:
@@ -89,25 +84,10 @@ class LogCollector:
         """Whether ``collect`` must be called again even if nothing more is written."""
         return bool(self._due or self._waiting)
 
-    def recover(self) -> None:
-        """Collect what the processes of an earlier monitor have written, and remove their spool files."""
-        for path in self.spool_directory.glob(f"*{store.SUFFIX}"):
-            resource = store.resource_of(path.name)
-            left = ResourceLog(path, lambda: None)
-            left.has_spool = True
-            self._append(resource, left.take_lines(ROUND_BYTES_MAX, flush=True))
-            self._stored.pop(resource, None)
-            self._remove_spool(resource, path)
-
-    def _remove_spool(self, resource: ResourceId, path: Path) -> None:
-        with self._creating, contextlib.suppress(OSError):
-            if resource not in self._logs or not self._logs[resource].has_spool:
-                path.unlink()
-
     def _release(self, resource: ResourceId) -> None:
         log = self.log_of(resource)
-        if log.has_spool and log.spool.is_in_use():
-            return  # A process has outlived the resource. Its output would fill the disk if nothing collected it.
+        if log.spool.is_in_use():
+            return  # A process has outlived the resource.
         self._append(resource, log.take_lines(ROUND_BYTES_MAX, flush=True))
         with self._closing:
             if resource not in self._closed or log.is_waiting:
@@ -117,16 +97,13 @@ class LogCollector:
         self._stored.pop(resource, None)
         self._with_gap.discard(resource)
         self._waiting.discard(resource)
-        self._remove_spool(resource, log.spool.path)
 
-    def collect(self, changed_files: Iterable[str] | None, *, flush: bool = False) -> None:
-        """Store the new lines. ``changed_files`` are the names of the changed spool files; None if they are unknown."""
+    def collect(self, *, flush: bool = False) -> None:
+        """Store the new lines. ``flush`` includes incomplete lines, and output that is still in a pipe."""
         due = {self._due.pop() for _ in range(len(self._due))} | self._waiting
         self._waiting = set()
-        if changed_files is None:
-            due |= {resource for resource, log in list(self._logs.items()) if log.has_spool}
-        else:
-            due |= {resource for resource in map(store.resource_of, changed_files) if resource in self._logs}
+        if flush:
+            due |= set(self._logs.copy())
         share_bytes = max(ROUND_BYTES_MAX // max(len(due), 1), 2 * LINE_BYTES_MAX)
         self.is_flooded = False
         for resource in due:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections import deque
 from collections.abc import Callable
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from clussvc import masking
@@ -15,7 +13,7 @@ from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units
 from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.secret_filter import SecretFilter, masked_message
-from clussvc.monitor.logs.spool import Chunk, Spool, Taken
+from clussvc.monitor.logs.spool import PipeReader, Spool
 from clussvc.monitor.logs.store import RECORD_OVERHEAD_BYTES, Line
 
 BYTES_PER_S: Final = 512 << 10
@@ -40,9 +38,8 @@ class _Message(NamedTuple):
 class ResourceLog:
     """Any thread may add to the log and read its recent output. Only the collector calls ``take_lines``."""
 
-    def __init__(self, spool_path: Path, wake: Callable[[], None]) -> None:
-        self.spool = Spool(spool_path)
-        self.has_spool = False
+    def __init__(self, reader: PipeReader, wake: Callable[[], None]) -> None:
+        self.spool = Spool(reader, wake)
         self.is_flooding = False
         """The last ``take_lines`` has dropped output."""
         self.dropped_bytes = 0
@@ -58,11 +55,6 @@ class ResourceLog:
 
     # --- Any thread ---------------------------------------------------------------------------------------------------
 
-    def open_output(self) -> int:
-        """Return a descriptor for the output of a process, which the caller must close. Raises OSError."""
-        self.has_spool = True
-        return self.spool.open()
-
     def printed_bytes(self) -> int:
         """Return how much the processes have printed so far."""
         return self.spool.recent()[1]
@@ -70,7 +62,7 @@ class ResourceLog:
     def last_output(self, limit_bytes: int, after_bytes: int = 0) -> str:
         """Return the sanitised end of what the processes have printed since ``printed_bytes`` was ``after_bytes``."""
         output, total_bytes = self.spool.recent()
-        printed = output[max(len(output) - (total_bytes - after_bytes), 0) :]
+        printed = output[max(len(output) - (total_bytes - after_bytes), 0) :].replace(b"\0", b"")
         return readable(masking.decoded_tail(printed, limit_bytes)).strip()
 
     def add(self, kind: LineKind, text: str) -> None:
@@ -81,7 +73,7 @@ class ResourceLog:
             self.dropped_bytes += len(data)
             return
         self._queued_bytes += len(data) + MESSAGE_OVERHEAD_BYTES
-        self._messages.append(_Message(wall_ms(), kind, data, self.spool.size() if self.has_spool else 0))
+        self._messages.append(_Message(wall_ms(), kind, data, self.spool.size()))
         self._wake()
 
     def mark_state(self, state: ResourceState, detail: str) -> None:
@@ -107,7 +99,8 @@ class ResourceLog:
         lines: list[Line] = []
         for at_ms, kind, data in self._take_in_order(limit_bytes):
             if kind == "output":
-                lines += self._complete_lines(at_ms, self._filter.feed(data), limit_bytes // RECORD_OVERHEAD_BYTES + 1)
+                text = self._filter.feed(data.replace(b"\0", b""))
+                lines += self._complete_lines(at_ms, text, limit_bytes // RECORD_OVERHEAD_BYTES + 1)
             else:
                 lines += self._flush(at_ms)
                 message = masked_message(data)
@@ -120,23 +113,22 @@ class ResourceLog:
         """Return the queued messages and the output in the spool, in the order in which they were written."""
         self._queued_bytes = 0
         messages = [self._messages.popleft() for _ in range(len(self._messages))]
-        taken = Taken([], 0, 0, 0)
-        if self.has_spool:
-            with contextlib.suppress(OSError):
-                taken = self.spool.take(limit_bytes)
-            # A message that has arrived meanwhile may precede some of that output.
-            while self._messages and self._messages[0].spool_size < taken.size:
-                messages.append(self._messages.popleft())
+        taken = self.spool.take(limit_bytes)
+        # A message that has arrived meanwhile may precede some of that output.
+        while self._messages and self._messages[0].spool_size < taken.end:
+            messages.append(self._messages.popleft())
         self.dropped_bytes += taken.skipped_bytes
-        ordered, chunks, previous_ms = [], deque(taken.chunks), 0
+        ordered, output, previous_ms = [], taken.data, 0
         for message in messages:
-            earlier = _take_before(chunks, message.spool_size)
-            if earlier:
-                ordered.append(Line(max(min(taken.modified_ms, message.at_ms), previous_ms), "output", earlier))
+            earlier_bytes = len(output) - (taken.end - message.spool_size)
+            if output and earlier_bytes > 0:
+                at_ms = max(min(taken.received_ms, message.at_ms), previous_ms)
+                ordered.append(Line(at_ms, "output", output[:earlier_bytes]))
+                output = output[earlier_bytes:]
             ordered.append(Line(message.at_ms, message.kind, message.text))
             previous_ms = message.at_ms
-        if chunks:
-            ordered.append(Line(max(taken.modified_ms, previous_ms), "output", _take_before(chunks, taken.size)))
+        if output:
+            ordered.append(Line(max(taken.received_ms, previous_ms), "output", output))
         return ordered
 
     def _complete_lines(self, at_ms: int, data: bytes, count_max: int) -> list[Line]:
@@ -171,17 +163,6 @@ class ResourceLog:
             text = f"about {units.rounded(dropped_bytes, 'B')} of output were dropped, because it came too fast"
             markers.append(Line(kept[0].at_ms if kept else wall_ms(), "cluster", text.encode()))
         return markers + kept
-
-
-def _take_before(chunks: deque[Chunk], offset: int) -> bytes:
-    """Remove and return the output before an offset."""
-    parts = []
-    while chunks and chunks[0].offset < offset:
-        start, data = chunks.popleft()
-        parts.append(data[: offset - start])
-        if start + len(data) > offset:
-            chunks.appendleft(Chunk(offset, data[offset - start :]))
-    return b"".join(parts).replace(b"\0", b"")
 
 
 def _pieces(line: bytes) -> list[bytes]:

@@ -1,159 +1,162 @@
-"""Spool file: the standard output and standard error of a resource's processes, until the monitor has collected them.
+"""Spools: pipes for the output of processes, and the newest output in memory until the monitor has collected it.
 
-Collected output is overwritten with zeros, so every other byte in the file is new. That needs no stored offset, and
-still holds after a crash of the monitor, or if a program opens /dev/stdout by name and truncates the file or writes at
-an offset of its own.
+Nothing here touches a disk. A flood therefore takes no disk space, and a slow or full disk never blocks a writer.
 """
 
 from __future__ import annotations
 
 import contextlib
-import errno
 import fcntl
 import os
-import signal
+import select
+import sys
+import termios
+import threading
 import time
-from pathlib import Path
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from clussvc.linux.syscalls import punch_hole
+from clussvc.linux.syscalls import wall_ms
+from clussvc.monitor.isolation.threads import surviving
 
-ZEROS_BYTES_MAX: Final = 64 << 10
-"""Beyond this, the blocks of collected output are given back to the file system."""
-SIZE_BYTES_MAX: Final = 1 << 36
-"""Beyond this apparent size, the sparse file is truncated."""
-TAIL_BYTES: Final = 64 << 10
-FILE_CLOCK_LAG_NS: Final = 10_000_000
-"""The time of a file is that of the last timer tick."""
+WAITING_BYTES_MAX: Final = 2 << 20
+"""Older output that has not been collected is dropped."""
+TAIL_BYTES: Final = 128 << 10
+BUSY_BYTES: Final = 32 << 10
+PIPE_BYTES: Final = 1 << 20
+"""A pipe gets this size once it has held ``BUSY_BYTES``. The kernel limits how many large pipes a user has."""
+PAUSE_S: Final = 0.005
+"""Minimum interval between two rounds of reading, which bounds the processor time that a flood costs the monitor."""
 MODE: Final = 0o666
-"""Any user may reopen the file as /dev/stdout. Its directory is private, so that needs an inherited descriptor."""
-
-
-class Chunk(NamedTuple):
-    """Output at an offset of the file. It may contain zeros."""
-
-    offset: int
-    data: bytes
+"""Any user may reopen the pipe as /dev/stdout, which needs an inherited descriptor."""
 
 
 class Taken(NamedTuple):
     """The result of one collection."""
 
-    chunks: list[Chunk]
-    skipped_bytes: int
-    """About how much older output was discarded unread."""
-    size: int
-    modified_ms: int
+    data: bytes = b""
+    end: int = 0
+    """The length of all output so far, which ends with ``data``."""
+    skipped_bytes: int = 0
+    """How much older output was dropped."""
+    received_ms: int = 0
 
 
-class _Collected(NamedTuple):
-    tail: bytes = b""
-    total_bytes: int = 0
-    erasing_to: int = 0
-    """Output before this offset is in ``tail`` already, although it may still be in the file."""
+class PipeReader:
+    """The thread that empties the pipes of a monitor's spools."""
+
+    def __init__(self) -> None:
+        self._poller = select.epoll()
+        self._readers: dict[int, Callable[[], None]] = {}
+
+    def start(self) -> None:
+        """Start the thread."""
+        threading.Thread(target=self._work, name="pipes", daemon=True).start()
+
+    def add(self, pipe: int, read: Callable[[], None]) -> None:
+        """Call ``read`` whenever the pipe has data or no writer."""
+        self._readers[pipe] = read
+        self._poller.register(pipe, select.EPOLLIN)
+
+    def remove(self, pipe: int) -> None:
+        """Forget a pipe before it is closed."""
+        self._poller.unregister(pipe)
+        del self._readers[pipe]
+
+    def _work(self) -> None:
+        while True:
+            for pipe, _ in self._poller.poll():
+                if (read := self._readers.get(pipe)) is not None:
+                    with surviving():
+                        read()
+            time.sleep(PAUSE_S)
 
 
 class Spool:
-    """The spool file of one resource. Only one thread may call ``take``; no method waits for another thread."""
+    """The output of one resource or command. Thread-safe. Its pipe exists only while a process has it open."""
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        self._collected = _Collected()
+    def __init__(self, reader: PipeReader, on_change: Callable[[], None] | None = None) -> None:
+        """``on_change`` requests a call of ``take``. Without it, only the tail of the output is kept."""
+        self._reader = reader
+        self._on_change = on_change
+        self._lock = threading.Lock()
+        self._pipe: int | None = None
+        self._waiting = bytearray()
+        self._tail = b""
+        self._total_bytes = 0
+        self._taken_bytes = 0
+        self._received_ms = 0
 
     def open(self) -> int:
         """Return a descriptor for a process, which the caller must close. Raises OSError."""
-        self.path.parent.mkdir(mode=0o700, exist_ok=True)
-        descriptor = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, MODE)
-        with contextlib.suppress(OSError):
-            if os.fstat(descriptor).st_mode & MODE != MODE:
-                os.fchmod(descriptor, MODE)
-        return descriptor
+        with self._lock:
+            if self._pipe is None:
+                pipe, write_end = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
+                os.close(write_end)
+                os.fchmod(pipe, MODE)
+                self._reader.add(pipe, self._receive)
+                self._pipe = pipe
+            # The writer counts as a reader too, so that a crash of the monitor sends it no SIGPIPE.
+            return os.open(f"/proc/self/fd/{self._pipe}", os.O_RDWR | os.O_CLOEXEC)
 
     def size(self) -> int:
-        """Return the offset at which the next output is appended."""
-        try:
-            return self.path.stat().st_size
-        except OSError:
-            return 0
+        """Return the length of all output so far. This takes no lock, so a concurrent read can make it too small."""
+        total_bytes, pipe = self._total_bytes, self._pipe
+        if pipe is not None:
+            with contextlib.suppress(OSError):
+                total_bytes += int.from_bytes(fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)), sys.byteorder)
+        return total_bytes
 
     def take(self, limit_bytes: int) -> Taken:
-        """Return about that much of the newest output, and erase all of it from the file. Raises OSError."""
-        with open(self.path, "rb+", buffering=0) as file:
-            descriptor = file.fileno()
-            status = os.fstat(descriptor)
-            extents = _extents(descriptor, status.st_size)
-            allocated = sum(map(len, extents))
-            skipped = max(allocated - limit_bytes - ZEROS_BYTES_MAX, 0)
-            chunks = _read(descriptor, extents, allocated - skipped)
-            text = _text(chunks)
-            tail = (self._collected.tail + text[-TAIL_BYTES:])[-TAIL_BYTES:]
-            self._collected = _Collected(tail, self._collected.total_bytes + skipped + len(text), status.st_size)
-            try:
-                if skipped or status.st_size > SIZE_BYTES_MAX:
-                    # This may lose what was written since the read, but keeps a flood from reaching the disk.
-                    file.truncate(0)
-                elif allocated > ZEROS_BYTES_MAX:
-                    punch_hole(descriptor, status.st_size)
-                else:
-                    for offset, data in chunks:
-                        os.pwrite(descriptor, bytes(len(data)), offset)
-            except OSError:  # The file system has no holes, or no room.
-                file.truncate(0)
-            finally:
-                self._collected = self._collected._replace(erasing_to=0)
-        modified_ms = min(status.st_mtime_ns + FILE_CLOCK_LAG_NS, time.time_ns()) // 1_000_000
-        return Taken(chunks, skipped, status.st_size, modified_ms)
+        """Return up to that much of the newest output that has not been taken, and drop the rest."""
+        with self._lock:
+            self._read()
+            data = bytes(self._waiting[max(len(self._waiting) - limit_bytes, 0) :])
+            skipped_bytes = self._total_bytes - self._taken_bytes - len(data)
+            self._waiting.clear()
+            self._taken_bytes = self._total_bytes
+            return Taken(data, self._total_bytes, skipped_bytes, self._received_ms)
 
     def is_in_use(self) -> bool:
-        """Return whether a process has the file open for writing, in which case the kernel grants no file lease."""
-        try:
-            with open(self.path, "rb", buffering=0) as file:
-                fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGCHLD)  # A broken lease would otherwise send a fatal SIGIO.
-                fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-                fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_UNLCK)
-        except OSError as error:
-            return error.errno == errno.EAGAIN
-        return False
+        """Return whether a process has the pipe open."""
+        self._receive()
+        return self._pipe is not None
 
     def recent(self) -> tuple[bytes, int]:
         """Return the end of the output, whether collected or not, and the length of all output so far."""
-        for _ in range(3):
-            collected, waiting = self._collected, b""
-            with contextlib.suppress(OSError), open(self.path, "rb", buffering=0) as file:
-                extents = _extents(file.fileno(), os.fstat(file.fileno()).st_size, collected.erasing_to)
-                waiting = _text(_read(file.fileno(), extents, TAIL_BYTES + ZEROS_BYTES_MAX))
-            if collected is self._collected:
-                break
-        return collected.tail + waiting, collected.total_bytes + len(waiting)
+        self._receive()
+        with self._lock:
+            return self._tail, self._total_bytes
 
+    def _receive(self) -> None:
+        with self._lock:
+            has_changed = self._read()
+        if has_changed and self._on_change is not None:
+            self._on_change()
 
-def _extents(descriptor: int, size: int, offset: int = 0) -> list[range]:
-    """Return the parts of the file that are not holes."""
-    extents = []
-    try:
-        while offset < size:
-            start = os.lseek(descriptor, offset, os.SEEK_DATA)
-            offset = os.lseek(descriptor, start, os.SEEK_HOLE)
-            extents.append(range(start, min(offset, size)))
-    except OSError as error:
-        if error.errno != errno.ENXIO:
-            raise
-    return extents
+    def _read(self) -> bool:
+        """Empty the pipe, and close it if it has no writer. Returns whether it had output or was closed."""
+        if self._pipe is None:
+            return False
+        try:
+            data = os.read(self._pipe, PIPE_BYTES)
+        except BlockingIOError:
+            return False
+        if not data:
+            pipe, self._pipe = self._pipe, None
+            self._reader.remove(pipe)
+            os.close(pipe)
+            return True
+        if len(data) >= BUSY_BYTES:
+            with contextlib.suppress(OSError):
+                fcntl.fcntl(self._pipe, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+        self._keep(data)
+        return True
 
-
-def _read(descriptor: int, extents: list[range], limit_bytes: int) -> list[Chunk]:
-    """Return the output in the last ``limit_bytes`` of the extents."""
-    chunks = []
-    for extent in reversed(extents):
-        length = min(len(extent), limit_bytes)
-        limit_bytes -= length
-        start = extent.stop - length
-        raw = os.pread(descriptor, length, start)
-        if raw != bytes(len(raw)):
-            data = raw.lstrip(b"\0")
-            chunks.append(Chunk(start + len(raw) - len(data), data.rstrip(b"\0")))
-    return chunks[::-1]
-
-
-def _text(chunks: list[Chunk]) -> bytes:
-    return b"".join(chunk.data for chunk in chunks).replace(b"\0", b"")
+    def _keep(self, data: bytes) -> None:
+        self._total_bytes += len(data)
+        self._received_ms = wall_ms()
+        self._tail = (self._tail + data[-TAIL_BYTES:])[-TAIL_BYTES:]
+        if self._on_change is not None:
+            self._waiting += data
+            del self._waiting[:-WAITING_BYTES_MAX]

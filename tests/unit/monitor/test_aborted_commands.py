@@ -22,7 +22,7 @@ from clussvc.monitor.failsafe.deadman import StartGate
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.handle import HandleSink, ResourceHandle
 from clussvc.monitor.process.cgroups import MonitorCgroups
-from clussvc.monitor.process.output_files import OutputFiles
+from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import Spawner
 from clussvc.monitor.process.tags import ProcessTags
 from tests.waiting import LIMIT_S, wait_until
@@ -83,7 +83,7 @@ def command_of_a_resource(directory, pool):
         pool=pool,
         undo_log=UndoLog(directory),
         cgroups=MonitorCgroups(directory, tags),
-        outputs=OutputFiles(directory),
+        outputs=Outputs(directory),
     )
     handle.begin_run(spec, gate.permit(), StateChangeReason.UNKNOWN)
 

@@ -14,7 +14,7 @@ import itertools
 import json
 import os
 import threading
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -70,7 +70,7 @@ class _Page:
         self._logs = _find_logs(access, run, {*question["resources"]})
         # The offset of the clock includes the time that the question took to arrive.
         self._since_ms = question["since_ms"] and question["since_ms"] + round(question["ahead_ms"], -3)
-        self._problem = _earlier_monitor(run, question["resources"])
+        self._problem = ""
 
     def read(self) -> Payload:
         positions = self._question["positions"].get(str(self._access.node_id()))
@@ -131,14 +131,6 @@ class _Page:
 
 def _first(stream: Iterator[tuple[str, LogEntry]]) -> Iterator[tuple[str, LogEntry]]:
     return itertools.islice(stream, 1)
-
-
-def _earlier_monitor(run: Path, wanted: Collection[str]) -> str:
-    """Return where the output is if the monitor has outlived an in-place upgrade, and so has never stored a line."""
-    for path in () if store_directory(run).exists() else run.glob("*/log/*.log"):
-        if resource_of(path.name).partition(INSTANCE_SIGN)[0] in wanted:
-            return f"its resource monitor is of an earlier release, and writes to {path} until the service restarts"
-    return ""
 
 
 def _find_logs(access: ClusterAccess, run: Path, wanted: set[ResourceId]) -> dict[str, Log]:

@@ -1,14 +1,13 @@
 """What programs and scripts print reaches the log of their resource, through a real monitor."""
 
 import os
-import signal
 
 import pytest
 
-from clussvc.model.monitor_messages import MonitorDied, TakeOffline
+from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
 from clussvc.monitor.logs.store import StoredLog, store_directory
-from tests.adapters.resources.conftest import Driver, read_pid, spec, wait_until
+from tests.adapters.resources.conftest import spec, wait_until
 
 
 def logged(tmp_path, name="app"):
@@ -86,7 +85,7 @@ def test_a_flood_is_bounded_and_marked_and_its_end_is_kept(driver, tmp_path):
 
     wait_until(lambda: any(e.text == "end" for e in _last(tmp_path)), "the last line is logged")
 
-    files = [*store_directory(tmp_path).iterdir(), *(tmp_path / "run" / "log").iterdir()]
+    files = store_directory(tmp_path).iterdir()
     assert sum(file.stat().st_blocks * 512 for file in files) < 9 << 20
     assert any(kind == "cluster" and "were dropped" in text for kind, text in logged(tmp_path))
 
@@ -95,23 +94,9 @@ def _last(tmp_path):
     return [entry for entry, _ in zip(StoredLog(store_directory(tmp_path), "app").backwards(), range(3), strict=False)]
 
 
-def test_the_next_monitor_collects_what_a_stopped_one_has_missed(tmp_path):
-    os.mkfifo(tmp_path / "go")
-    first = Driver(tmp_path / "run").start()
-    try:
-        first.online(
-            shell(tmp_path, f"echo before; read x <{tmp_path}/go; seq 20000; echo $$ >{tmp_path}/done; sleep 9")
-        )
-        wait_for_line(tmp_path, "before")
-        os.kill(first.host.pid, signal.SIGSTOP)
-        (tmp_path / "go").write_text("\n")
-        read_pid(tmp_path / "done")  # It has written more than a pipe holds.
-        os.kill(first.host.pid, signal.SIGKILL)
-        first.wait(MonitorDied)
-    finally:
-        first.stop()
+def test_reopening_the_output_by_name_loses_nothing(driver, tmp_path):
+    driver.online(shell(tmp_path, "echo one; echo two >/dev/stdout; echo three >/dev/stderr; sleep 99"))
 
-    Driver(tmp_path / "run").start().finish()
+    wait_for_line(tmp_path, "three")
 
-    assert ["before", *map(str, range(1, 20_001))] == [text for kind, text in logged(tmp_path) if kind == "output"]
-    assert [] == [*(tmp_path / "run" / "log").iterdir()]
+    assert ["one", "two", "three"] == [text for kind, text in logged(tmp_path) if kind == "output"]

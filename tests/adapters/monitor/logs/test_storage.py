@@ -1,4 +1,4 @@
-"""Spool files, the collector and the store, without a monitor."""
+"""Spools, the collector and the store, without a monitor."""
 
 import os
 import time
@@ -7,46 +7,47 @@ import pytest
 
 from clussvc import masking
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
-from clussvc.monitor.logs import collector, resource_log, store
+from clussvc.monitor.logs import collector, resource_log, spool, store
 from clussvc.monitor.logs.store import Line, StoredLog
 
 
 @pytest.fixture
 def logs(tmp_path):
     (tmp_path / "default").mkdir()
-    made = collector.LogCollector(tmp_path / "default", lambda: None)
-    os.close(made.open_output("app"))
-    return made
+    return collector.LogCollector(tmp_path / "default", spool.PipeReader(), lambda: None)
+
+
+def print_to(logs, data, mode="ab"):
+    """Write as a process does that opens /dev/stdout, and do the work of the reader's thread."""
+    with open(logs.open_output("app"), "wb") as inherited, open(f"/proc/self/fd/{inherited.fileno()}", mode) as output:
+        output.write(data)
+    logs.log_of("app").spool.recent()
 
 
 def write(logs, data, mode="ab"):
-    with open(logs.log_of("app").spool.path, mode) as file:
-        file.write(data)
-    logs.collect(["app.log"])
+    print_to(logs, data, mode)
+    logs.collect()
 
 
 def texts(tmp_path, position="", since_ms=0):
     return [entry.text for entry in StoredLog(store.store_directory(tmp_path), "app").after(position, since_ms)]
 
 
-def test_lines_are_collected_once_however_the_file_is_opened(logs, tmp_path):
+def test_lines_are_collected_once_however_the_pipe_is_opened(logs, tmp_path):
     write(logs, b"appended\n")
     write(logs, b"tick\n", "wb")
     write(logs, b"tick\n", "wb")
     write(logs, b"a longer line\n")
-    write(logs, b"at offset 0\n", "rb+")
-    logs.collect(None)
 
-    assert ["appended", "tick", "tick", "a longer line", "at offset 0"] == texts(tmp_path)
+    assert ["appended", "tick", "tick", "a longer line"] == texts(tmp_path)
 
 
-def test_steady_output_is_complete_and_leaves_the_spool_small(logs, tmp_path):
+def test_steady_output_is_complete(logs, tmp_path):
     lines = [f"{number} {'x' * 200}" for number in range(2_000)]
     for start in range(0, len(lines), 100):
         write(logs, "".join(f"{line}\n" for line in lines[start : start + 100]).encode())
 
     assert lines == texts(tmp_path)
-    assert logs.log_of("app").spool.path.stat().st_blocks * 512 < 100_000
 
 
 def test_a_line_waits_for_its_end_unless_it_is_too_long(logs, tmp_path):
@@ -55,7 +56,7 @@ def test_a_line_waits_for_its_end_unless_it_is_too_long(logs, tmp_path):
     assert ["one line", "x" * LINE_BYTES_MAX] == texts(tmp_path)
     assert logs.is_waiting
 
-    logs.collect([], flush=True)
+    logs.collect(flush=True)
 
     assert "x" == texts(tmp_path)[-1]
     assert not logs.is_waiting
@@ -66,8 +67,7 @@ def test_the_last_output_spans_collected_and_waiting_output(logs):
     write(logs, b"earlier run\n")
     printed = log.printed_bytes()
     write(logs, b"collected\n")
-    with open(log.spool.path, "ab") as file:
-        file.write(b"waiting\n")
+    print_to(logs, b"waiting\n")
 
     assert "collected\nwaiting" == log.last_output(100, printed)
     assert "ting" == log.last_output(5)
@@ -76,10 +76,19 @@ def test_the_last_output_spans_collected_and_waiting_output(logs):
 def test_messages_are_bounded_while_nothing_collects(logs, tmp_path):
     for _ in range(5_000):
         logs.log_of("app").add("info", "x" * 1_000)
-    logs.collect([])
+    logs.collect()
 
     assert "were dropped" in texts(tmp_path)[0]
     assert len(texts(tmp_path)) < resource_log.QUEUE_BYTES_MAX // 1_000
+
+
+def test_output_is_bounded_while_nothing_collects(logs):
+    for _ in range(100):
+        print_to(logs, b"x" * 60_000)
+
+    taken = logs.log_of("app").spool.take(1 << 30)
+
+    assert (spool.WAITING_BYTES_MAX, 6_000_000) == (len(taken.data), len(taken.data) + taken.skipped_bytes)
 
 
 def test_a_nearly_full_disk_costs_lines_and_leaves_a_marker(logs, tmp_path, monkeypatch):
@@ -151,7 +160,7 @@ def test_a_secret_is_masked_wherever_a_read_ends(logs, tmp_path, secrets, secret
 def test_a_secret_is_masked_although_its_line_was_flushed(logs, tmp_path, secrets):
     for part in (b"got Head12345", b"67890Tail.\n", b"an ordinary H"):
         write(logs, part)
-        logs.collect([], flush=True)
+        logs.collect(flush=True)
 
     assert ["got ***", "***.", "an ordinary H"] == texts(tmp_path)
     assert not logs.is_waiting
@@ -169,13 +178,13 @@ def test_a_closed_resource_is_released_once_no_process_has_its_spool(logs, tmp_p
     log = logs.log_of("app")
     with open(logs.open_output("app"), "wb", buffering=0) as output:
         logs.close("app")
-        logs.collect([])
+        logs.collect()
         output.write(b"last words")
+    log.spool.recent()
 
-    logs.collect([])
+    logs.collect()
 
     assert ["last words"] == texts(tmp_path)
-    assert not list(logs.spool_directory.iterdir())
     assert logs.log_of("app") is not log
 
 
@@ -184,6 +193,6 @@ def test_a_reopened_resource_keeps_its_log(logs):
     logs.close("app")
     logs.open("app")
 
-    logs.collect([])
+    logs.collect()
 
     assert logs.log_of("app") is log

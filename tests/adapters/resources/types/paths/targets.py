@@ -10,8 +10,6 @@ import struct
 from enum import Enum
 from pathlib import Path
 
-from clussvc.linux.syscalls import make_inotify
-
 MARKER = "only-root-may-read-this"
 TWIN_DEPTH = 3
 TWIN_ENTRIES_MAX = 60
@@ -51,7 +49,8 @@ class Targets(contextlib.ExitStack):
         self._listeners = {}
         self._watched = {}
         self._count = 0
-        self._inotify = make_inotify()
+        self._inotify = ctypes.CDLL(None).inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
+        assert self._inotify >= 0
         self.callback(os.close, self._inotify)
         _make_directory(directory)
         self.callback(shutil.rmtree, directory)

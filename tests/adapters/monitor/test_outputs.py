@@ -1,0 +1,70 @@
+"""Endless output neither fills the disk nor harms its writer, through whatever descriptor it is written."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.states import ResourceState
+from clussvc.monitor.logs.spool import PipeReader, Spool
+from tests.adapters.resources.conftest import Driver, read_pid, spec, wait_until
+
+FLOOD_BYTES = 100 << 20
+SCRIPT = """
+import os
+def online(resource):
+    {start}
+def looks_alive(resource):
+    return True
+is_alive = looks_alive
+"""
+STARTS = {
+    "process": "resource.start_process(['sh', '-c', {line!r}], essential=False)",
+    "daemon of a command": "resource.run(['sh', '-c', '(' + {line!r} + ') &'])",
+    "standard output of the monitor": "os.system({line!r})",
+    "standard error of the monitor": "os.system('(' + {line!r} + ') >&2')",
+}
+
+
+@pytest.mark.parametrize("start", STARTS)
+def test_a_flood_is_written_without_an_error_and_takes_no_disk_space(driver: Driver, tmp_path: Path, start) -> None:
+    """The writer's file size limit would kill it if its output were a file, however soon that is cut."""
+    line = f"ulimit -f 64; yes some text | head -c {FLOOD_BYTES}; echo $? >{tmp_path}/status"
+    (tmp_path / "noisy.py").write_text(SCRIPT.format(start=STARTS[start].format(line=line)))
+
+    report = driver.online(spec("s", "Generic Script", ScriptFilepath=f"{tmp_path}/noisy.py"))
+
+    assert ResourceState.ONLINE is report.state
+    assert 0 == read_pid(tmp_path / "status")
+    assert sum(path.stat().st_size for path in tmp_path.rglob("*") if path.is_file()) < 9 << 20
+
+
+def test_a_pipe_is_closed_when_its_last_writer_has_gone() -> None:
+    spool = Spool(PipeReader())
+    with open(spool.open(), "wb") as output:
+        daemon = subprocess.Popen(["sh", "-c", "echo started; exec sleep 1000"], stdout=output)
+    with daemon:
+        wait_until(lambda: spool.recent() == (b"started\n", 8), "the daemon has printed")
+        assert spool.is_in_use()
+        daemon.kill()
+
+    assert not spool.is_in_use()
+
+
+def test_a_program_gets_no_sigpipe_when_the_monitor_has_crashed() -> None:
+    monitor_end, program_end = os.pipe()
+    monitor = os.fork()
+    if not monitor:
+        output = Spool(PipeReader()).open()
+        line = f"while kill -0 {os.getpid()} 2>/dev/null; do sleep 0.01; done; echo late && echo alive >&{program_end}"
+        subprocess.Popen(["bash", "-c", line], stdout=output, pass_fds=[program_end])
+        os.kill(os.getpid(), signal.SIGKILL)
+    os.close(program_end)
+    os.waitpid(monitor, 0)
+
+    with open(monitor_end) as report:
+        assert "alive\n" == report.read()
