@@ -1,6 +1,7 @@
 """Real servers that the package's own classes drive, without a cluster."""
 
 import contextlib
+import os
 import shutil
 import socket
 import subprocess
@@ -22,8 +23,8 @@ from tests.waiting import wait_until
 class Child:
     """The part of ``Process`` that a Server uses."""
 
-    def __init__(self, words, user):
-        self._process = subprocess.Popen(words, user=user, cwd="/")
+    def __init__(self, words, user, environment=None):
+        self._process = subprocess.Popen(words, user=user, cwd="/", env={**os.environ, **(environment or {})})
         self.pid = self._process.pid
         self.send_signal = self._process.send_signal
 
@@ -61,8 +62,8 @@ class Machine:
         done = subprocess.run(words, user=user, cwd="/", capture_output=True, text=True, check=False)
         return SimpleNamespace(status=done.returncode, output=done.stdout + done.stderr)
 
-    def start_process(self, words, user, essential):
-        return Child(words, user)
+    def start_process(self, words, user, essential, environment=None):
+        return Child(words, user, environment)
 
     def start(self):
         self.check = CrashCheck(self.layout)

@@ -124,3 +124,22 @@ def test_a_replica_is_reported_if_it_lost_the_rows_of_a_converted_memory_table(d
     database.wait_for_text("may lack rows", "status")
     database.command("replica", "rebuild", "DB", spare.name, "--force")
     database.wait_for_result(spare, "SELECT n FROM shop.cache", "1")
+
+
+def test_both_replicas_are_cloned_under_load_while_commits_block(database):
+    primary, *replicas = database.settle()
+    database.command("replica", "durability", "DB", "--strict", "--force")
+    groups = [replica_group(database, node) for node in replicas]
+    with database.writing() as writer:
+        for node, group in zip(replicas, groups, strict=True):
+            database.command("group", "stop", group, "--timeout", "60", "--force")
+            assert not node.run("rm", "-r", f"{FOLDER}/data").returncode
+        wait_until(lambda: database.state()["in_step"] == [primary.name], "the primary is alone")
+        acknowledged = writer.acknowledged()
+        with client(primary, "CREATE USER waiting; CREATE TABLE shop.waiting (n INT); DROP USER waiting") as session:
+            database.wait_for_text("strict mode", "status")
+            assert (None, acknowledged) == (session.poll(), writer.acknowledged())
+            for group in groups:
+                database.command("group", "start", group, "--timeout", "90")
+            assert 0 == session.wait(60)
+    database.sql(primary, "DROP TABLE shop.waiting")

@@ -78,9 +78,6 @@ def test_after_reset_master_the_primary_restarts_and_the_replicas_are_cloned(dat
     with database.writing():
         database.run_sql(primary, "RESET MASTER")
         database.wait_for_text("RESET MASTER", "events")
-        if mode == "--strict":
-            database.wait_for_text("--no-strict", "status")
-            database.command("replica", "durability", "DB", "--no-strict", "--force")
         wait_until(lambda: all(database.kept(node) for node in replicas), "the replicas are cloned")
     assert primary.name == database.state()["node"]
     assert not database.kept(primary)

@@ -12,14 +12,11 @@ from pathlib import Path
 import pymysql
 import pytest
 
-from clussvc.plugin.replication import CommitRule
 from clussvc.resources.types.mariadb.integrity import inspector, tables
 from clussvc.resources.types.mariadb.integrity.crash_check import IN_STATEMENT, IN_XA
 from clussvc.resources.types.mariadb.replication import pruning
 from clussvc.resources.types.mariadb.replication.drain import measure_backlog
-from clussvc.resources.types.mariadb.replication.source import ReplicationSource
 from clussvc.resources.types.mariadb.replication.watchdog import WAITING
-from clussvc.resources.types.mariadb.server.accounts import acknowledger
 from clussvc.resources.types.mariadb.server.process import create_database
 from tests.mariadb.servers import Machine
 from tests.mariadb.support import NEEDS_MARIADB
@@ -289,24 +286,6 @@ def test_a_transaction_is_not_rolled_back_at_every_reconnect(primary, replica):
     assert [True, True, False] == reconnected
     replica.catch_up(primary)
     assert upstream.follow(replace(source, term=4), lambda: False)
-
-
-def test_a_backup_that_waits_for_a_blocked_commit_does_not_keep_out_the_acknowledger(primary):
-    source = ReplicationSource(primary, primary.server)
-    source.set_rule(CommitRule(count=1))
-    with ThreadPoolExecutor() as pool:
-        try:
-            commit = pool.submit(primary.sql, "INSERT INTO shop.t VALUES (7)")
-            wait_until(lambda: primary.sql(WAITING), "the commit waits")
-            pool.submit(primary.sql, "BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT")
-            wait_until(lambda: "backup lock" in str(primary.sql("SHOW PROCESSLIST")), "the backup waits")
-
-            source.set_rule(CommitRule(count=1, replicas=frozenset({"NODE2"})))
-
-            assert (acknowledger("NODE2"),) in primary.sql("SELECT user FROM mysql.global_priv")
-            assert not commit.done()
-        finally:
-            primary.crash()
 
 
 def test_an_expiring_certificate_is_reported_until_the_server_has_loaded_its_successor(primary, request):

@@ -37,7 +37,7 @@ from clussvc.resources.types.mariadb.backup import restore_test, scheduler
 from clussvc.resources.types.mariadb.replication.drain import interrupt_replay
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.replication.reachability import connection_problem
-from clussvc.resources.types.mariadb.server import events, programs, settings
+from clussvc.resources.types.mariadb.server import events, programs, reply_gate, settings
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.health import STALL_TIMEOUT_S, WriteProbe
 from clussvc.resources.types.mariadb.server.layout import DEFAULT_PORT, Layout, peer_port_of
@@ -199,6 +199,7 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
             units=("mariadb.service",) if layout.port == DEFAULT_PORT else (),
             programs=("/usr/sbin/mariadbd",),
             directories=(str(layout.folder),),
+            libraries=(reply_gate.LIBRARY,),
         )
         packages = {name: package_hint(package) for name, package in programs.PACKAGES.items()}
         return HostNeeds(ports=ports, server=server, packages={} if layout.program_folder else packages)

@@ -15,8 +15,10 @@ from typing import Final
 from clussvc.plugin import masking
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError, Process, Resource
+from clussvc.resources.types.mariadb.backup.preparation import prepare_command
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication.channel import Channel
+from clussvc.resources.types.mariadb.replication.unacknowledged import spare_connections
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, size_of
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY, NO_LIMIT_MS, Server
@@ -39,8 +41,8 @@ class Donor:
         if (process := self._process) is not None:
             process.send_signal(signal.SIGKILL)
 
-    def serve(self, server: Server, channel: Channel) -> None:
-        """Answer a request for a clone."""
+    def serve(self, server: Server, channel: Channel, *, is_blocked: bool = False) -> None:
+        """Answer a request for a clone. ``is_blocked`` is whether commits wait for a replica that is missing."""
         if not self._lock.acquire(timeout=5):
             channel.send({"error": "the primary is being cloned by another node", "busy": True})
             return
@@ -49,7 +51,8 @@ class Donor:
             logs = [*data.glob("binlog.*"), *data.glob("relaylog.*")]
             channel.send({"bytes": size_of(data) - sum(path.lstat().st_size for path in logs)})
             channel.receive()
-            self._stream(server, channel)
+            with spare_connections(server) if is_blocked else contextlib.nullcontext():
+                self._stream(server, channel)
         finally:
             self._lock.release()
 
@@ -112,8 +115,7 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
         channel.send({"file": file, "offset": offset})
         origin = _answer(channel)
         on_progress("preparing the copy")
-        words = [layout.program("mariadb-backup"), "--no-defaults", "--prepare", f"--target-dir={layout.incoming}"]
-        done = resource.run(words, user=layout.user, limit_ms=NO_LIMIT_MS)
+        done = resource.run(prepare_command(layout, layout.incoming), user=layout.user, limit_ms=NO_LIMIT_MS)
         if done.status:
             raise ClusterError("clone-failed", f"mariadb-backup --prepare failed: {masking.tail(done.output, 300)}")
         layout.write(layout.incoming / CLONED_HISTORY, origin["history"])

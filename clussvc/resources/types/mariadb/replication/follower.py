@@ -202,7 +202,7 @@ class Follower:
             self._resource.clear_warning("doubt")
 
     def _replace_doubtful_data(self, *, can_replicate: bool) -> None:
-        """Clone the primary. That cannot finish while commits are blocked, so acknowledge them if nobody else does."""
+        """Clone the primary. If nobody else acknowledges its commits, do that, so that they need not wait for it."""
         if self._is_primary_blocked is None:
             return
         if self._is_primary_blocked and can_replicate:

@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
 from clussvc.plugin.takeover import Backlog
-from clussvc.plugin.types import ClusterError, Resource
+from clussvc.plugin.types import ClusterError, Resource, update_warning
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
@@ -28,7 +28,7 @@ from clussvc.resources.types.mariadb.replication.follower import (
     connect,
 )
 from clussvc.resources.types.mariadb.replication.source import ReplicationSource
-from clussvc.resources.types.mariadb.server import demotion, settings
+from clussvc.resources.types.mariadb.server import demotion, reply_gate, settings
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
 from clussvc.resources.types.mariadb.server.upgrade import upgrade_if_needed
@@ -184,6 +184,7 @@ class LocalReplica:
         if not server.runs:
             raise ClusterError("start-failed", self._describe_exit())
         server.settle()
+        update_warning(resource, "durability:reply-gate", "" if server.gate.is_active else reply_gate.INACTIVE)
         self._crash_check.conclude(server, is_truncated=truncate)
         upgrade_if_needed(resource, server)
         self._inspector = Inspector(resource, server, self._crash_check)
@@ -341,7 +342,7 @@ class LocalReplica:
             source = ReplicationSource(self._resource, server)
             source.set_rule(self._rule)
             self.source = source
-            source.watchdog.start()
+            source.start()
             server.control.query("SET GLOBAL read_only = 0, tx_read_only = 0")
             self.schedule_events()
             assert self._inspector is not None
@@ -365,6 +366,8 @@ class LocalReplica:
         source, self.source = self.source, None
         if source is not None:
             source.close()
+        with contextlib.suppress(OSError):  # No client is left that waits for a reply, so this only saves time.
+            self.server.gate.open()
         try:
             self.layout.primary_mark.unlink(missing_ok=True)
         except OSError as error:  # The writes have ended. With the mark, the next start recovers as after a crash.
@@ -383,4 +386,4 @@ class LocalReplica:
             is_forced = self.layout.forced_mark.exists()
             channel.send({"history": str(history), "forced": is_forced, "lineage": lineage.read(self.layout.data)})
         elif request["request"] == "clone":
-            self._donor.serve(self.server, channel)
+            self._donor.serve(self.server, channel, is_blocked=source.lacks_acknowledger())

@@ -11,13 +11,13 @@ from clussvc.plugin.replication import CommitRule, Observation, ReplicaConnectio
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.replication.progress import BinlogMeter, Progress
+from clussvc.resources.types.mariadb.replication.unacknowledged import HeldReplies, LockReleaser
 from clussvc.resources.types.mariadb.replication.watchdog import WAITING, Watchdog
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.accounts import ACKNOWLEDGER_PREFIX
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import sync_path
 from clussvc.resources.types.mariadb.server.process import Server
-from clussvc.resources.types.mariadb.server.session import SqlError
 
 ANSWER_WAIT_S: Final = 0.02
 """How long a poll waits for the replicas' answers. A later answer counts at the next poll."""
@@ -25,11 +25,6 @@ ANSWER_LIFETIME_S: Final = 2.0
 NEAR_BYTES: Final = 64 << 10
 """A replica fetches its relay log again when it begins to acknowledge. Commits wait for it once it is this close."""
 STRANGER_CHECK_S: Final = 2.0
-LOCK_WAIT_TIMEOUT: Final = 1205
-_BLOCKED_BACKUPS: Final = """
-SELECT id FROM information_schema.processlist
-WHERE state LIKE 'Waiting for%lock' AND info RLIKE '^(BACKUP STAGE|FLUSH .*WITH READ LOCK)'
-"""
 _STATUS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master%'"
 _DUMPS: Final = "SELECT user FROM information_schema.processlist WHERE command IN ('Binlog Dump', 'Killed')"
 
@@ -57,16 +52,23 @@ class ReplicationSource:
         self._is_over = False
         self._counters: dict[str, int] = {}
         self._acknowledging: set[str] = set()
-        self._released = 0
         self._stranger_check_s = 0.0
         self._logged = server.logged(self._sql)
         self._was_erased = False
         self._confirmed: dict[str, int] = {}
-        self.watchdog = Watchdog(resource, server, self._awaited_progress)
+        self._replies = HeldReplies(server)
+        self._watchdog = Watchdog(resource, server, self._awaited_progress)
+        self._releaser = LockReleaser(server, self.lacks_acknowledger)
+
+    def start(self) -> None:
+        """Start the threads."""
+        self._watchdog.start()
+        self._releaser.start()
 
     def close(self) -> None:
-        """End the channels of the replicas, and the watchdog."""
-        self.watchdog.stop()
+        """End the channels of the replicas, and the threads."""
+        self._watchdog.stop()
+        self._releaser.stop()
         with self._changed:
             self._is_over = True
             self._changed.notify_all()
@@ -77,7 +79,7 @@ class ReplicationSource:
         try:
             while not self._is_over and self._links.get(node) is link:
                 is_awaited = self.rule.count > 0 and node in self.rule.replicas
-                channel.send({"events": self.events, "awaited": is_awaited, "blocked": self._lacks_acknowledger()})
+                channel.send({"events": self.events, "awaited": is_awaited, "blocked": self.lacks_acknowledger()})
                 message = channel.receive()
                 with self._changed:
                     link.progress = Progress.decode(message) if message else None
@@ -89,7 +91,7 @@ class ReplicationSource:
                 if self._links.get(node) is link:
                     del self._links[node]
 
-    def _lacks_acknowledger(self) -> bool:
+    def lacks_acknowledger(self) -> bool:
         """Return whether commits wait although no replica acknowledges them, as in strict mode."""
         rule = self.rule
         links = [self._links.get(node) for node in rule.replicas]
@@ -101,6 +103,7 @@ class ReplicationSource:
         assert rule.count <= 1
         assert len(rule.replicas) <= 1
         if rule.count:
+            self._replies.require_replica()
             settings.restore_variables(self._sql, settings.GUARDED)
             if self._status()["status"] == "OFF":
                 # It may be enabled, and have fallen back to asynchronous replication. One statement, for a short gap.
@@ -108,20 +111,9 @@ class ReplicationSource:
         else:
             # First, because a waiting GRANT holds the locks of the account tables.
             self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+            self._replies.release_all()
         self.rule, self._counters = rule, {}
-        try:
-            self._server.accounts.admit(self._server.layout, rule.replicas)
-        except SqlError as error:
-            if error.number != LOCK_WAIT_TIMEOUT or not self._sql.query(WAITING):
-                raise
-            self._end_blocked_backups()
-            self._server.accounts.admit(self._server.layout, rule.replicas)
-
-    def _end_blocked_backups(self) -> None:
-        """Break a deadlock: a backup waits for a commit, whose replica gets no account while the backup has locks."""
-        for row in self._sql.query(_BLOCKED_BACKUPS):
-            self._sql.kill("CONNECTION", row["id"])
-            self._resource.report_event("a backup or clone was ended, because it kept a replica from acknowledging")
+        self._server.accounts.admit(self._server.layout, rule.replicas)
 
     def observe(self) -> Observation:
         """Poll the server and the replicas' nodes."""
@@ -150,7 +142,9 @@ class ReplicationSource:
             )
             replicas.append(connection)
             self._confirmed[node] = confirmed
-        received = [reports[node].received for node in self.rule.replicas & reports.keys()]
+        awaited = [reports[node] for node in self.rule.replicas & reports.keys()]
+        # A replica that does not acknowledge yet discards its relay log when it begins to.
+        received = [progress.received for progress in awaited if progress.acknowledges]
         connecting = self._links.keys() - reports.keys()
         return Observation(written=written, replicas=replicas, connecting=connecting, has_rule=self._check(received))
 
@@ -211,11 +205,9 @@ class ReplicationSource:
         self._counters = now = {name: int(status[name]) for name in ("yes_tx", "no_tx", "wait_sessions")}
         if status["status"] == "OFF" or self._has_stranger(int(status["clients"])):
             return False
-        if before and now["no_tx"] > before["no_tx"]:
-            if not self._released:
-                self._resource.report_event("a commit stopped waiting for the replica, for example because of KILL")
-                return False
-            self._released = 0
+        if before and now["no_tx"] > before["no_tx"] and not self._server.gate.is_active:
+            return False
+        self._replies.confirm(now["no_tx"], received)
         if before.get("wait_sessions") and now["wait_sessions"] and now["yes_tx"] == before["yes_tx"]:
             self._release_received(received)
         return True
@@ -245,5 +237,4 @@ class ReplicationSource:
         if position is None or not any(history.contains(position) for history in received):
             return
         for row in waiting:
-            self._released += 1
             self._sql.kill("QUERY ID", row["query_id"])

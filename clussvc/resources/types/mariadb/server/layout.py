@@ -139,9 +139,9 @@ class Layout:
         path.give_to(self.user)
         path.chmod(mode)
 
-    def write(self, path: GuardedPath, text: str) -> None:
-        """Replace a file durably with one that only the server's user can read. An equal file needs no disk space."""
-        content = text.encode()
+    def write(self, path: GuardedPath, text: str | bytes, *, durably: bool = True) -> None:
+        """Replace a file with one that only the server's user can read. An equal file needs no disk space."""
+        content = text.encode() if isinstance(text, str) else text
         with contextlib.suppress(OSError):
             if not path.is_symlink() and path.read_bytes() == content:
                 return
@@ -151,9 +151,11 @@ class Layout:
         with open(descriptor, "wb") as file:
             file.write(content)
             file.flush()
-            os.fsync(file.fileno())
+            if durably:
+                os.fsync(file.fileno())
         draft.replace(path)
-        sync_path(path.parent)
+        if durably:
+            sync_path(path.parent)
 
 
 def sync_path(directory: GuardedPath) -> None:

@@ -16,6 +16,7 @@ from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
+from clussvc.resources.types.mariadb.server.reply_gate import ReplyGate
 from clussvc.resources.types.mariadb.server.session import ADMIN, Session, SqlError
 from clussvc.resources.types.mariadb.server.variables import Variables
 
@@ -72,12 +73,15 @@ class Server:
         """For reports and health checks."""
         self.accounts = Accounts(self.control)
         self.variables = Variables()
+        self.gate = ReplyGate(layout)
         self._options = settings.wanted(layout)
         self._static: set[str] = set()
         words = [layout.program("mariadbd"), f"--defaults-file={layout.config}", f"--server-id={self.id}"]
         words += [f"--init-file={layout.folder / 'start.sql'}", *(["--init-rpl-role=SLAVE"] if truncate else [])]
         words.append("--plugin-load-add=metadata_lock_info")  # It shows which session holds a lock.
-        self.process = resource.start_process(words, user=layout.user, essential=False)
+        self.process = resource.start_process(
+            words, user=layout.user, essential=False, environment=self.gate.environment
+        )
         threading.Thread(target=self._await_exit, args=(on_exit,), name="mariadb exit", daemon=True).start()
 
     def new_session(self) -> Session:
@@ -118,6 +122,7 @@ class Server:
 
     def settle(self) -> None:
         """Give new data their history, and create the accounts."""
+        self.gate.detect()
         cloned = self.layout.data / CLONED_HISTORY
         if cloned.exists():
             history = History.parse(cloned.read_text(encoding="ascii"))
