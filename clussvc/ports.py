@@ -242,13 +242,18 @@ class ClusterAccess(Protocol):
     def force_quorum(self) -> None:
         """Restart a service that runs with fixquorum, with quorum forced on this node alone. Raises ClusterError."""
 
-    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
+    def check_quorum_disk(self, *, place: str, erase: bool, claimed: Mapping[str, str]) -> None:
+        """Raise the errors of ``choose_quorum`` for a disk, without writing to it. This needs no quorum."""
+
+    def choose_quorum(
+        self, *, place: str, max_log_kb: int, hold_ms: int, erase: bool, claimed: Mapping[str, str]
+    ) -> Quorum:
         """Prepare a quorum change in a running cluster, and return the new quorum.
 
         ``place`` is ``majority``, ``local``, ``auto`` or the path or URL of a disk, which this node then initializes.
         The result has the next generation, or is the current quorum if that already matches. Raises ClusterError if the
         disk is unusable. A change that would be refused for another reason raises ``quorum-change-refused`` before
-        anything is written.
+        anything is written. ``claimed`` has the resource for each disk that must not be chosen.
         """
 
     def shortcomings(self) -> tuple[str, ...]:

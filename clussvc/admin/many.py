@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from clussvc.admin.checks.change_effects import problem_notes
+from clussvc.admin.checks.disks import OVERLAPS_TOPIC, second_user_refusal
 from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX
@@ -106,9 +107,11 @@ class WhatIfRun(DryRun):
             raise self._refused()
         self._access.use_fence_device(device, action, timeout_ms)
 
-    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
+    def choose_quorum(
+        self, *, place: str, max_log_kb: int, hold_ms: int, erase: bool, claimed: Mapping[str, str]
+    ) -> Quorum:
         """Return the quorum that would result if the disk is suitable, without opening it."""
-        del force
+        del erase, claimed
         present = self.config().quorum
         kind = {"majority": QuorumKind.MAJORITY, "local": QuorumKind.LOCAL}.get(place, QuorumKind.DISK)
         quorum = Quorum(kind=kind, generation=present.generation + 1)
@@ -128,7 +131,7 @@ class WhatIfRun(DryRun):
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
         """Ask no node about a quorum disk or witness that was not prepared, and refuse most other queries."""
-        if question["topic"] == SELF_FENCING_TOPIC:  # Its test leaves nothing armed.
+        if question["topic"] in (OVERLAPS_TOPIC, SELF_FENCING_TOPIC):  # The test of the latter leaves nothing armed.
             return dict(self._access.inquire(question, nodes))
         if question["topic"] not in ("quorum-disk", "witness-marker"):
             raise self._refused()
@@ -153,7 +156,9 @@ def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]
     dry_run = DryRun(access)
     before = dry_run.config()
     dry_run.execute(update)
-    return claim_refusal(access, before, dry_run.config(), notes, complete=False)
+    after = dry_run.config()
+    refusal = claim_refusal(access, before, after, notes, complete=False)
+    return refusal or second_user_refusal(access, before, after, restoring=False)
 
 
 def prepare(
@@ -193,6 +198,8 @@ def prepare(
         if not dry_run.restoring:
             return refusal
         dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
+    if refusal := second_user_refusal(access, before, dry_run.config(), restoring=dry_run.restoring):
+        return refusal
     dry_run.notes += problem_notes(access, before, dry_run.config())
     batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
     # Reject a batch that is too large for a log entry now, instead of after the proposal timeout.

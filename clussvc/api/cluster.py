@@ -98,7 +98,7 @@ def set_quorum(kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", fo
     a setting unchanged.
 
     ``place`` is the path or URL of a quorum disk; if it is empty, the smallest suitable disk is used. This node
-    prepares the disk; ``force`` overwrites existing data.
+    prepares the disk; ``force`` erases existing data, but never the disk of a resource.
     """
 
 
@@ -135,6 +135,11 @@ def rename(new_name: str) -> None:
 @OBJECT.change(Role.OPERATOR)
 def change_many(changes: list[Change]) -> None:
     """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def check_quorum_disk(place: str, force: bool = False) -> str:
+    """Refuse a disk as ``set_quorum`` would, or return the node that has examined it. This needs no quorum."""
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="action")

@@ -53,7 +53,7 @@ from clussvc.service.workers.fencing import FencingManager
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.witness import prepare_with_timeout
 from clussvc.setup.node_config import NodeConfig
-from clussvc.setup.quorum_choice import QuorumRequest, choose_on_running
+from clussvc.setup.quorum_choice import QuorumRequest, check_disk, choose_on_running
 
 log = structlog.get_logger()
 
@@ -199,10 +199,15 @@ class AdminBackend:
     def force_quorum(self) -> None:
         self._parts.force_quorum()
 
-    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
+    def check_quorum_disk(self, *, place: str, erase: bool, claimed: Mapping[str, str]) -> None:
+        check_disk(QuorumRequest(place=place, erase=erase, claimed=claimed), self._node_config)
+
+    def choose_quorum(
+        self, *, place: str, max_log_kb: int, hold_ms: int, erase: bool, claimed: Mapping[str, str]
+    ) -> Quorum:
         config, index = self.config(), self._runtime.applied_index
         return choose_on_running(
-            QuorumRequest(place=place, max_log_kb=max_log_kb, hold_ms=max(0, hold_ms), force=force),
+            QuorumRequest(place=place, max_log_kb=max_log_kb, hold_ms=max(0, hold_ms), erase=erase, claimed=claimed),
             self._node_config,
             config,
             base_index=index,

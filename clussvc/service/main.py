@@ -218,6 +218,7 @@ def _add_create_arguments(create: argparse.ArgumentParser) -> None:
         help="maximum size of the log on a quorum disk (default 4096, or as much as fits)",
     )
     create.add_argument(
+        "--erase",
         "--force",
         action="store_true",
         help="overwrite the quorum disk and clear other machines' reservations, unless it is visibly in use",
@@ -476,7 +477,7 @@ def _create(options: argparse.Namespace) -> int:
     chosen = completed(from_cluster_exe(given) if options.or_node_address else given, options.cluster, options.node)
     addresses = check_local_addresses(chosen.node, on_loopback=options.profile == "loopback")
     file = _node_config(options, addresses, cluster=options.cluster, cluster_id=new_cluster_id())
-    wanted = QuorumRequest(place=options.quorum, max_log_kb=options.max_log_size, force=options.force)
+    wanted = QuorumRequest(place=options.quorum, max_log_kb=options.max_log_size, erase=options.erase)
     quorum = create_cluster(
         options.config,
         file,

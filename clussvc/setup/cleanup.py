@@ -305,7 +305,7 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
         yield (
             f"The quorum disk {shown_quorum_path(config)} was not changed. The slot of {file.node} on it does not "
             "prevent another node from owning the disk"
-            + ("." if others else "; another cluster can take the disk with --force.")
+            + ("." if others else "; another cluster can take the disk with --erase.")
         )
     if config.witness.configured:
         kind = "witness directory" if config.witness.path.startswith("/") else "witness"

@@ -9,12 +9,13 @@ from __future__ import annotations
 import contextlib
 import secrets
 import time
-from collections.abc import Callable
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
 from clussvc.global_update.updates import SetQuorum
+from clussvc.linux.storage.disk_names import DiskNames
 from clussvc.linux.storage.multipath import maps
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -23,7 +24,7 @@ from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices.discovery import candidates, examine
+from clussvc.quorum.devices.discovery import DeviceFacts, candidates, examine
 from clussvc.quorum.devices.factory import device_opener, names_quorum_type, open_device
 from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import (
@@ -37,7 +38,7 @@ from clussvc.quorum.disk.layout import (
     used_sectors,
 )
 from clussvc.setup.node_config import NodeConfig
-from clussvc.setup.quorum_suitability import check_free
+from clussvc.setup.quorum_suitability import check_free, check_unclaimed, clear_registrations
 
 DEVICE_TIMEOUT_MS = 1_000
 """I/O timeout after which a quorum disk counts as temporarily lost."""
@@ -68,8 +69,10 @@ class QuorumRequest:
     max_log_kb: int = 0
     """The maximum log size. 0 means the MaxLogSize default of MSCS, or as much as fits on the disk."""
     hold_ms: int = 0
-    force: bool = False
-    """Overwrite existing data and clear foreign reservations, unless the disk is visibly in use."""
+    erase: bool = False
+    """Overwrite existing data and clear foreign reservations, unless the disk is claimed or visibly in use."""
+    claimed: Mapping[str, str] = field(default_factory=dict)
+    """The resource for each name of a disk, or UUID of a file system, that must not become the quorum disk."""
 
 
 def initiator_name(file: NodeConfig) -> str:
@@ -147,7 +150,7 @@ def choose(
     kind = KEYWORDS.get(wanted.place.casefold())
     if kind is not None:
         return Quorum(kind=kind, generation=generation)
-    locations = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.path for facts in candidates()]
+    locations = [wanted.place] if wanted.place.casefold() != AUTOMATIC else _unclaimed_candidates(wanted)
     if not locations:
         return Quorum(kind=QuorumKind.LOCAL, generation=generation)
     location = locations[0]
@@ -164,6 +167,40 @@ def choose(
             with contextlib.suppress(OSError):
                 Path(location).unlink()
         raise
+
+
+def _unclaimed_candidates(wanted: QuorumRequest) -> list[str]:
+    names = DiskNames()
+    return [facts.path for facts in candidates() if not names.overlapping(facts.path, wanted.claimed)]
+
+
+def check_disk(wanted: QuorumRequest, file: NodeConfig, pause: Callable[[float], None] = time.sleep) -> None:
+    """Raise the errors of :func:`choose` for a named disk, without writing to it.
+
+    A disk of a third-party quorum type is not examined, because opening it starts an arbitration.
+    """
+    location = wanted.place
+    if _is_new_file(location) or not standbys_can_read(Quorum(kind=QuorumKind.DISK, device=location)):
+        return
+    facts = _unused_facts(location)
+    device = open_device(location, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
+    with contextlib.closing(device):
+        check_unclaimed(location, device, wanted.claimed)
+        _sectors(location, device)
+        node = NodeId(file.node_id)
+        check_free(location, facts, device, cluster_id=file.cluster_id, node=node, erase=wanted.erase, pause=pause)
+
+
+def _unused_facts(location: str) -> DeviceFacts:
+    """Examine a disk. Raises ClusterError(``device-unsuitable``) if this machine uses it, which nothing overrides."""
+    if problem := maps.single_path_problem(location):
+        raise ClusterError("device-unsuitable", problem)
+    facts = examine(location)
+    if facts.used_by:
+        raise ClusterError(
+            "device-unsuitable", f"{location} is in use: {facts.used_by}. Choose another disk, or stop that use first"
+        )
+    return facts
 
 
 def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *, base_index: int) -> Quorum:
@@ -205,16 +242,10 @@ def _prepare(
     disk that this cluster has prepared for the same generation and never used is accepted unchanged, because the change
     that it was prepared for may have an unknown outcome and still be committed.
     """
-    if problem := maps.single_path_problem(location):
-        raise ClusterError("device-unsuitable", problem)
-    facts = examine(location)
-    if facts.used_by:
-        # Force does not override this: the disk is in use right now.
-        raise ClusterError(
-            "device-unsuitable", f"{location} is in use: {facts.used_by}. Choose another disk, or stop that use first"
-        )
+    facts = _unused_facts(location)
     device = open_device(location, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
     try:
+        check_unclaimed(location, device, wanted.claimed)
         sectors = _sectors(location, device)
         found = _own_block(device, file) if present is not None else None
         if found is not None and present is not None and present.on_disk and f"{found.disk:016x}" == present.disk:
@@ -232,15 +263,9 @@ def _prepare(
         quorum = _quorum_of(block, wanted, location, device)
         if unused is not None:
             return replace(quorum, reservations=_can_reserve(device))
-        check_free(
-            location,
-            facts,
-            device,
-            cluster_id=file.cluster_id,
-            node=NodeId(file.node_id),
-            force=wanted.force,
-            pause=pause,
-        )
+        node = NodeId(file.node_id)
+        check_free(location, facts, device, cluster_id=file.cluster_id, node=node, erase=wanted.erase, pause=pause)
+        clear_registrations(device, file.cluster_id, node, erase=wanted.erase)
         quorum = replace(quorum, reservations=_can_reserve(device))
         # Erase the old superblock first, so that a half-prepared disk is not a quorum disk.
         device.write(0, bytes(SECTOR_BYTES))

@@ -1,17 +1,19 @@
 """Quorum disk suitability: checks a disk for existing data, foreign reservations and current use.
 
-Nothing is written until all checks have passed, and every objection comes with a remedy. ``force`` overrides existing
+Nothing is written until all checks have passed, and every objection comes with a remedy. ``erase`` overrides existing
 data but never visible use, whether by this machine (a mount, swap, or a member of another device) or by another machine
-whose slot or registrations change while the disk is watched.
+whose slot or registrations change while the disk is watched. Nothing overrides the claim of a resource.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+import uuid
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from clussvc.consensus.disk.thread import reservation_key
+from clussvc.linux.storage.disk_names import DiskNames
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.ports import QuorumDevice, Registrants
@@ -37,7 +39,33 @@ WATCH_MS = 2_000
 """How long a disk with existing data is watched before it is overwritten. An owner renews its slot several times per
 disk lease; if its lease is longer than this, the disk is watched for that long.
 """
+SEARCHED_SECTORS = 320
+"""The sectors that are searched for the UUID of a resource's file system. They cover the start of a first partition."""
 _KEY_SHIFT = 40
+
+
+def check_unclaimed(location: str, device: QuorumDevice, claimed: Mapping[str, str]) -> None:
+    """Raise ClusterError(``device-unsuitable``) if the disk is a resource's, by its name or by its file system.
+
+    ``claimed`` has the resource for each name of a disk and each UUID of a file system.
+    """
+    if not claimed:
+        return
+    start = device.read(0, min(SEARCHED_SECTORS, device.sectors))
+    found = DiskNames().overlapping(location, claimed) or [name for name in claimed if _has_uuid(start, name)]
+    if found:
+        raise ClusterError(
+            "device-unsuitable",
+            f"{location} belongs to resource {claimed[found[0]]!r}, whose data a quorum disk would erase. Choose "
+            "another disk, or delete that resource first",
+        )
+
+
+def _has_uuid(content: bytes, name: str) -> bool:
+    try:
+        return uuid.UUID(name).bytes in content
+    except ValueError:
+        return False
 
 
 def check_free(
@@ -47,19 +75,18 @@ def check_free(
     *,
     cluster_id: str,
     node: NodeId,
-    force: bool,
+    erase: bool,
     pause: Callable[[float], None] = time.sleep,
 ) -> None:
-    """Check that the cluster may use the disk, and clear other machines' registrations.
+    """Check that the cluster may use the disk.
 
     Raises ClusterError(``device-unsuitable``) with the reason and the remedy, or ``device-lost``.
     """
     objections = [*_content(location, facts, device, cluster_id), *_reserved(location, device, cluster_id, node)]
-    if objections and not force:
+    if objections and not erase:
         raise ClusterError("device-unsuitable", " ".join(objections))
     if objections:
         _refuse_if_in_use(location, device, pause)
-    _clear_registrations(device, cluster_id, node, force=force)
 
 
 # --- Existing data ----------------------------------------------------------------------------------------------------
@@ -73,7 +100,7 @@ def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id
             raise
         return [
             f"{location} was the quorum disk of a cluster, and {error.message}. If it still is, have a node of that"
-            " cluster start with --resetquorumlog; else use --force to overwrite it, or choose another disk."
+            " cluster start with --resetquorumlog; else use --erase to overwrite it, or choose another disk."
         ]
     if block is not None and block.left:
         # Its former cluster has moved to another quorum.
@@ -84,7 +111,7 @@ def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id
         # Not all data has a known signature, and iSCSI disks are not scanned for signatures.
         facts = replace(facts, signature="data")
     if facts.signature:
-        return [f"{location} holds {facts.signature}; use --force to overwrite it, or choose another disk."]
+        return [f"{location} holds {facts.signature}; use --erase to overwrite it, or choose another disk."]
     return []
 
 
@@ -92,11 +119,11 @@ def _describe_owner(location: str, block: Superblock, cluster_id: str) -> str:
     if block.cluster == cluster_id:
         return (
             f"{location} is a quorum disk of this cluster, prepared for quorum generation {block.generation}. If it is "
-            "not the current one, use --force to overwrite it; otherwise choose another disk."
+            "not the current one, use --erase to overwrite it; otherwise choose another disk."
         )
     return (
         f"{location} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone,"
-        " or has another quorum now, use --force to overwrite it; else choose another disk."
+        " or has another quorum now, use --erase to overwrite it; else choose another disk."
     )
 
 
@@ -115,7 +142,7 @@ def _reserved(location: str, device: QuorumDevice, cluster_id: str, node: NodeId
         if _can_be_reserved(device, reservation_key(cluster_id, node, 0)):
             return []
         return [
-            f"{location} is reserved by another machine, and does not report which. If it is no longer in use, --force "
+            f"{location} is reserved by another machine, and does not report which. If it is no longer in use, --erase "
             "clears the reservation; otherwise choose another disk."
         ]
     foreign = sorted(key for key in known.all if not _is_ours(key, cluster_id))
@@ -124,7 +151,7 @@ def _reserved(location: str, device: QuorumDevice, cluster_id: str, node: NodeId
     keys = ", ".join(f"{key:#x}" for key in foreign[:4]) + (" and others" if len(foreign) > 4 else "")
     what = "is reserved by" if known.holder in foreign else "is registered by"
     return [
-        f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use, --force clears that; "
+        f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use, --erase clears that; "
         "otherwise choose another disk."
     ]
 
@@ -144,12 +171,12 @@ def _can_be_reserved(device: QuorumDevice, key: int) -> bool:
     return True
 
 
-def _clear_registrations(device: QuorumDevice, cluster_id: str, node: NodeId, *, force: bool) -> None:
+def clear_registrations(device: QuorumDevice, cluster_id: str, node: NodeId, *, erase: bool) -> None:
     """Clear all registrations, since any registrant could write to the disk regardless of its owner."""
     if not device.reservations:
         return
     known = device.registrants()
-    if known.all if known is not None else force:
+    if known.all if known is not None else erase:
         key = reservation_key(cluster_id, node, 0)
         device.register(key)
         device.clear(key)
@@ -166,7 +193,7 @@ def _refuse_if_in_use(location: str, device: QuorumDevice, pause: Callable[[floa
         return
     raise ClusterError(
         "device-unsuitable",
-        f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even --force overwrites a disk "
+        f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even --erase overwrites a disk "
         "that is in use; stop that cluster or program, or choose another disk",
     )
 

@@ -45,6 +45,7 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.planning.planner import plan
+from clussvc.linux.storage.disk_names import DiskNames
 from clussvc.membership.regroup import next_eviction
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.model import reports
@@ -182,6 +183,11 @@ class FakeAccess:
         """Reply as healthy nodes would, except for the values in ``replies``."""
         if question.get("topic") == "sessions":
             return {"NODE1": self._sessions.answer(question)}
+        if question.get("topic") == "disk-overlaps":
+            names = DiskNames()
+            return {
+                "NODE1": {"overlaps": {disk: names.overlapping(disk, question["others"]) for disk in question["disks"]}}
+            }
         well = {
             "ahead_ms": 0,
             "problems": {},
@@ -336,13 +342,18 @@ class FakeAccess:
         self.read_only_switch = ""
         self.quorum = True
 
-    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
+    def check_quorum_disk(self, *, place: str, erase: bool, claimed: Mapping[str, str]) -> None:
+        if place in self.occupied and not erase:
+            raise ClusterError("device-unsuitable", f"{place} holds ext4; use --erase to overwrite it")
+
+    def choose_quorum(
+        self, *, place: str, max_log_kb: int, hold_ms: int, erase: bool, claimed: Mapping[str, str]
+    ) -> Quorum:
         kinds = {"majority": QuorumKind.MAJORITY, "local": QuorumKind.LOCAL}
         quorum = Quorum(kind=kinds.get(place, QuorumKind.DISK), generation=self.config().quorum.generation + 1)
         if place in kinds:
             return quorum
-        if place in self.occupied and not force:
-            raise ClusterError("device-unsuitable", f"{place} holds ext4; use /force to overwrite it")
+        self.check_quorum_disk(place=place, erase=erase, claimed=claimed)
         return replace(quorum, device=place, disk="0" * 15 + "7", sectors=25_600, hold_ms=hold_ms)
 
     def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:

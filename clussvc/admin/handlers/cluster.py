@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from clussvc import __version__, api
 from clussvc.admin.checks import quorum_checks, witness_choice
+from clussvc.admin.checks.disks import reserved_for_resources
 from clussvc.admin.checks.eviction import down_node_refusal
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
@@ -231,8 +232,11 @@ class ClusterHandler(Handler):
             return updates.SetQuorum(kind=known[kind] if kind else None, max_log_kb=max_log_kb, hold_ms=hold_ms)
         where = {QuorumKind.MAJORITY: "majority", QuorumKind.LOCAL: "local"}.get(wanted, place or "auto")
         self._check_before_preparing(Quorum(kind=wanted, hold_ms=max(0, hold_ms)))
+        claimed = self._claimed_disks(where) if wanted is QuorumKind.DISK else {}
         try:
-            quorum = self.access.choose_quorum(place=where, max_log_kb=max_log_kb, hold_ms=hold_ms, force=force)
+            quorum = self.access.choose_quorum(
+                place=where, max_log_kb=max_log_kb, hold_ms=hold_ms, erase=force, claimed=claimed
+            )
         except ClusterError as error:
             refusal = reports.quorum_cannot_become(present.kind.value, wanted.value, error.message.rstrip("."))
             raise Refused(replace(refusal, message=error.message) if error.code == refusal.code else refusal) from error
@@ -241,6 +245,15 @@ class ClusterHandler(Handler):
         if quorum.on_disk:
             self.notes += quorum_checks.disk_warnings(self.access, quorum)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version)
+
+    @answers(api.cluster.check_quorum_disk)
+    def check_quorum_disk(self, place: str, force: bool = False) -> str:
+        self.access.check_quorum_disk(place=place, erase=force, claimed=self._claimed_disks(place))
+        return self.config.node_name(self.access.node_id())
+
+    def _claimed_disks(self, place: str) -> dict[str, str]:
+        """Return the resource for each name of a disk. Refuses a ``place`` that is one of them."""
+        return raise_if_refused(reserved_for_resources(self.access, self.config, place))
 
     @answers(api.cluster.force_quorum)
     def force_quorum(self, node_name: str) -> str:

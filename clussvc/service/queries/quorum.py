@@ -20,7 +20,9 @@ from contextlib import closing
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import codec
+from clussvc.admin.checks.disks import OVERLAPS_TOPIC
 from clussvc.consensus.disk.device_worker import check_identity
+from clussvc.linux.storage.disk_names import DiskNames
 from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -59,6 +61,7 @@ class QuorumQueries:
         self.topics: Mapping[str, Callable[[Payload], Payload]] = {
             "quorum-access": self._last_check,
             "quorum-disk": self._prepared_disk,
+            OVERLAPS_TOPIC: self._overlaps,
             "witness-marker": self._marker,
             "witness-time": self._witness_time,
             "round-trips": self._round_trips,
@@ -79,6 +82,16 @@ class QuorumQueries:
                 device.close()
 
         return {"trouble": self._run_check(check) if standbys_can_read(quorum) else None}
+
+    def _overlaps(self, question: Payload) -> Payload:
+        overlaps: dict[str, list[str]] = {}
+
+        def compare() -> None:
+            names = DiskNames()
+            for disk in question["disks"]:
+                overlaps[disk] = names.overlapping(disk, question["others"])
+
+        return {"trouble": self._run_check(compare), "overlaps": dict(overlaps)}
 
     def _marker(self, question: Payload) -> Payload:
         step, marker = ("write", "find", "remove").index(question["step"]), int(question["marker"])

@@ -50,7 +50,7 @@ def _create(session: Session, line: Invocation) -> Screen:
     floating, network = _cluster_address(line)
     own = _addresses(line)[1:] if floating else _addresses(line)
     return commands.setup.create(
-        session, line.cluster, hosts, own, node, port, profile, quorum, size_kb, floating, network
+        session, line.cluster, hosts, own, node, port, profile, quorum, size_kb, floating, network, line.has("erase")
     )
 
 
@@ -84,7 +84,7 @@ def _quorum(session: Session, line: Invocation) -> Screen:
     if line.has("renewlog"):
         commands.quorum.renew_log(session)
     if line.value or path or size_kb or hold_ms:
-        commands.quorum.choose(session, line.value, path, size_kb, hold_ms)
+        commands.quorum.choose(session, line.value, path, size_kb, hold_ms, erase=line.has("erase"))
     return commands.quorum.changed(session, witness=bool(witness or credential), storage=bool(line.value or path))
 
 
@@ -230,9 +230,12 @@ CLUSTER = ObjectSpec(
             "/credential:SECRET",
             "With /quorum: set the witness's credential. /secretfile:credential=FILE reads it from a file.",
         ).of("quorumresource"),
-        modifier(
-            "/force", "With /quorum: overwrite data on the disk. With /witness: accept one that may fail with a node."
-        ).of("quorumresource", "create", harmless=True),
+        modifier("/erase", "With /quorum: overwrite data on the disk, unless it is a resource's.").of(
+            "quorumresource", "create"
+        ),
+        modifier("/force", "With /witness: accept one that may fail with a node.").of(
+            "quorumresource", "create", harmless=True
+        ),
         query("/listnetpriority|listnetpri", "network priorities"),
         action(
             "/setnetpriority|setnetpri:NETWORK[,NETWORK...]",

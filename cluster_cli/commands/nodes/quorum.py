@@ -11,7 +11,7 @@ from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.user_input import units
 from clussvc.model.voting.witness_url import is_store_url
 from cluster_cli.commands import common, secret_values
-from cluster_cli.commands.declaration import argument, change, option, query
+from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import FILE, LOCATION, Amount, Choice, Word
 from cluster_cli.commands.nodes import recovery
 from cluster_cli.commands.nodes.cluster import describe_timing
@@ -43,6 +43,7 @@ def show(session: Session) -> Screen:
 @argument("kind", Choice("majority", "local", "disk"), required=False)
 @option("--path", LOCATION, "The quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN.")
 @option("--path-file", FILE, "Read the path from this file, because it contains a password.")
+@flag("--erase", "Overwrite the data on that disk. The disk of a resource is always refused.")
 @option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on the quorum disk.")
 @option("--disk-lease", Word("duration"), "The duration of the disk lease, or auto.")
 def set_(
@@ -52,19 +53,19 @@ def set_(
     path_file: str | None,
     max_log_size: int | None,
     disk_lease: str | None,
+    erase: bool = False,
 ) -> Screen:
     """Change the kind of quorum or the quorum disk.
 
-    --force overwrites whatever the disk contains. After a start with --fix-quorum, it confirms a forced quorum instead.
+    After a start with --fix-quorum, this forces quorum, which needs --force.
     """
     if not (kind or path or path_file or max_log_size or disk_lease):
         raise UsageError("Give a kind of quorum, or an option to change.")
     if path and path_file:
         raise UsageError("Give either --path or --path-file.")
     path = secret_values.read_secret("path", path_file) if path_file else path
-    choose(
-        session, kind or "", path or "", max_log_size or 0, lease_ms(session.option("disk-lease"), disk_lease or "0")
-    )
+    hold_ms = lease_ms(session.option("disk-lease"), disk_lease or "0")
+    choose(session, kind or "", path or "", max_log_size or 0, hold_ms, erase=erase)
     return changed(session, storage=bool(kind or path))
 
 
@@ -73,7 +74,7 @@ def lease_ms(option_name: str, text: str) -> int:
     return -1 if text.casefold() == "auto" else amount_of(option_name, text, "ms")
 
 
-def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int) -> None:
+def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int, *, erase: bool) -> None:
     """Change the quorum. ``wanted`` is a kind, or the path of a disk."""
     kind = KINDS.get(wanted.casefold())
     if wanted and kind is None and path:
@@ -81,13 +82,14 @@ def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int)
             f"'{wanted}' is not majority, local or disk; give the disk itself with {session.option('path')}."
         )
     location = path or (wanted if kind is None else "")
-    overwrite = session.force
     is_new = bool(kind or location) and not session.whatif
     before = session.call(api.cluster.quorum()) if is_new else None
     if before and before.get("read_only_switch") == "fixquorum":
         if kind not in (None, KINDS["disk"]) and (location or size_kb or hold_ms):
             raise UsageError(f"A {kind} has no path, log size or disk lease.")
         node = before["asked_node"]
+        if location:
+            session.call(api.cluster.check_quorum_disk(location, erase))
         recovery.force_for_repair(session, node)
         session.note(
             f"Quorum was forced, and {node} now runs normally. Keep it up until the other nodes have rejoined."
@@ -97,9 +99,7 @@ def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int)
                 f"{node} has the only vote, as in a local quorum. The other nodes vote again when they rejoin."
             )
             return
-        # In the Linux style --force was the confirmation, which must not also destroy the data on a mistyped disk.
-        overwrite = session.force and not session.linux
-    session.change(api.cluster.set_quorum(kind or "", size_kb, hold_ms, location, overwrite))
+    session.change(api.cluster.set_quorum(kind or "", size_kb, hold_ms, location, erase))
     if is_new:
         _await_change(session)
 

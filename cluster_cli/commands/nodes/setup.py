@@ -8,7 +8,7 @@ from typing import Final
 from clussvc import api
 from clussvc.model.messages import Message, Suggestion
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, option, together
+from cluster_cli.commands.declaration import argument, change, flag, option, together
 from cluster_cli.commands.kinds import TEXT, Amount, Word
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
@@ -37,8 +37,9 @@ _THIS_MACHINE: Final = together(
 @option(
     "--quorum",
     Word("quorum"),
-    "majority (the default), local, or the path of a quorum disk. --force overwrites that disk.",
+    "majority (the default), local, or the path of a quorum disk.",
 )
+@flag("--erase", "Overwrite the data on the quorum disk.")
 @option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on a quorum disk.")
 @option("--cluster-address", Word("ip/prefix"), "An unused address for administration, which moves between the nodes.")
 @option("--cluster-interface", TEXT, "The network interface of that address; by default the one in its subnet.")
@@ -54,13 +55,14 @@ def create(
     max_log_size: int | None,
     cluster_address: str | None = None,
     cluster_interface: str | None = None,
+    erase: bool = False,
 ) -> Screen:
     """Create a cluster, on this machine or of several.
 
     On this machine, give --address or --cluster-address, and start the service afterwards. With --hosts,
     everything is chosen and started.
     """
-    disk = _arguments(max_log_size=max_log_size) + ["--force"] * session.force
+    disk = _arguments(max_log_size=max_log_size) + ["--erase"] * erase
     if cluster_interface and not cluster_address:
         raise UsageError("--cluster-interface needs --cluster-address.")
     floating = _arguments(cluster_address=cluster_address, cluster_interface=cluster_interface)

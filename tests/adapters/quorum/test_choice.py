@@ -1,4 +1,4 @@
-"""Tests of choosing a quorum disk: what is refused, and that nothing is overwritten without /force."""
+"""Tests of choosing a quorum disk: what is refused, and that nothing is overwritten without --erase."""
 
 from __future__ import annotations
 
@@ -100,19 +100,19 @@ def test_a_disk_that_refuses_registrations_is_used_without_reservations(
         raise ClusterError("device-lost", "invalid field")
 
     monkeypatch.setattr(MemoryDevice, "register", refuse)
-    assert not choose(QuorumRequest(place=str(tmp_path), force=True), file).reservations
+    assert not choose(QuorumRequest(place=str(tmp_path), erase=True), file).reservations
 
 
 def test_the_disk_of_another_cluster_is_left_alone(file: NodeConfig, tmp_path: Path) -> None:
-    """/force overrides that, and every initialization draws a new disk id."""
+    """--erase overrides that, and every initialization draws a new disk id."""
     place = str(tmp_path / "disk")
     first = choose(QuorumRequest(place=place), file)
     before = Path(place).read_bytes()
     other = replace(file, cluster="OTHER", cluster_id="0" * 32)
     error = refused(QuorumRequest(place=place), other)
-    assert (error.code, "PAYROLL" in error.message, "--force" in error.message) == ("device-unsuitable", True, True)
+    assert (error.code, "PAYROLL" in error.message, "--erase" in error.message) == ("device-unsuitable", True, True)
     assert Path(place).read_bytes() == before
-    assert choose(QuorumRequest(place=place, force=True), other, pause=no_pause).disk != first.disk
+    assert choose(QuorumRequest(place=place, erase=True), other, pause=no_pause).disk != first.disk
 
 
 def test_damage_and_foreign_data_are_left_alone(file: NodeConfig, tmp_path: Path) -> None:
@@ -138,7 +138,7 @@ def test_unrecognized_data_is_left_alone(file: NodeConfig, tmp_path: Path) -> No
         disk.seek(100_000)
         disk.write(b"somebody's data")
     assert "holds data" in refused(QuorumRequest(place=str(place)), file).message
-    assert choose(QuorumRequest(place=str(place), force=True), file, pause=no_pause).on_disk
+    assert choose(QuorumRequest(place=str(place), erase=True), file, pause=no_pause).on_disk
 
 
 def test_a_disk_in_use_is_never_taken(file: NodeConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -147,7 +147,7 @@ def test_a_disk_in_use_is_never_taken(file: NodeConfig, tmp_path: Path, monkeypa
     monkeypatch.setattr(
         quorum_choice, "examine", lambda place: DeviceFacts(path=place, used_by="sdb1 is mounted at /srv")
     )
-    assert "mounted at /srv" in refused(QuorumRequest(place=place, force=True), file).message
+    assert "mounted at /srv" in refused(QuorumRequest(place=place, erase=True), file).message
     assert not Path(place).read_bytes().strip(b"\0")
 
 
@@ -187,7 +187,7 @@ def test_a_foreign_reservation_on_a_real_target_is_refused_and_cleared_by_force(
         error = target.namespace.call(refused, QuorumRequest(place=target.url), file)
         assert "reserved by another machine or cluster (key 0xabc)" in error.message
         assert not target.file.read_bytes().strip(b"\0")
-        wanted = QuorumRequest(place=target.url, force=True)
+        wanted = QuorumRequest(place=target.url, erase=True)
         quorum = target.namespace.call(choose, wanted, file, pause=no_pause)
         assert (quorum.on_disk, quorum.reservations) == (True, True)
 
@@ -216,8 +216,8 @@ def test_a_mounted_device_and_its_backing_file_are_refused(file: NodeConfig, tmp
             pytest.skip("nothing can be mounted here")
         try:
             before = image.read_bytes()
-            assert f"mounted at {point}" in refused(QuorumRequest(place=place, force=force), file).message
-            said = refused(QuorumRequest(place=str(image), force=force), file).message
+            assert f"mounted at {point}" in refused(QuorumRequest(place=place, erase=force), file).message
+            said = refused(QuorumRequest(place=str(image), erase=force), file).message
             assert f"it backs the loop device {place}" in said
             assert image.read_bytes() == before
         finally:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import uuid
 from dataclasses import replace
 from pathlib import Path
 
@@ -20,7 +21,7 @@ from clussvc.quorum.disk.layout import (
     encode_superblock,
 )
 from clussvc.setup.node_config import NodeConfig
-from clussvc.setup.quorum_choice import QuorumRequest, choose_on_running, opener
+from clussvc.setup.quorum_choice import QuorumRequest, check_disk, choose_on_running, opener
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER_ID = "d9a6711baebd41b591887906406e16f2"
@@ -42,15 +43,15 @@ def file(tmp_path: Path) -> NodeConfig:
     )
 
 
-def chosen(file: NodeConfig, place: object, config: Config = THREE, *, force: bool = False) -> Quorum:
-    return choose_on_running(QuorumRequest(place=str(place), force=force), file, config, base_index=40)
+def chosen(file: NodeConfig, place: object, config: Config = THREE, *, erase: bool = False) -> Quorum:
+    return choose_on_running(QuorumRequest(place=str(place), erase=erase), file, config, base_index=40)
 
 
 def test_a_repeated_change_reuses_the_prepared_disk(file: NodeConfig, tmp_path: Path) -> None:
     """The first attempt's outcome may be unknown, and its update, which names this disk id, may still commit."""
     first = chosen(file, tmp_path / "disk")
     assert (first.generation, first.base_index, first.kind) == (1, 40, QuorumKind.DISK)
-    again = choose_on_running(QuorumRequest(place=first.device, force=True), file, THREE, base_index=90)
+    again = choose_on_running(QuorumRequest(place=first.device, erase=True), file, THREE, base_index=90)
     assert again == first
 
 
@@ -59,7 +60,7 @@ def test_a_disk_with_a_written_slot_requires_force(file: NodeConfig, tmp_path: P
     content = bytearray((tmp_path / "disk").read_bytes())
     content[FIRST_SLOT_SECTOR * SECTOR_BYTES] = 1
     (tmp_path / "disk").write_bytes(content)
-    with pytest.raises(ClusterError, match="use --force"):
+    with pytest.raises(ClusterError, match="use --erase"):
         chosen(file, first.device)
 
 
@@ -81,7 +82,7 @@ def test_choosing_the_current_disk_returns_the_current_quorum(file: NodeConfig, 
     before = (tmp_path / "disk").read_bytes()
     (tmp_path / "other name").symlink_to(tmp_path / "disk")
     for place in (first.device, tmp_path / "other name"):
-        assert chosen(file, place, present, force=True) == first
+        assert chosen(file, place, present, erase=True) == first
     assert (tmp_path / "disk").read_bytes() == before
 
 
@@ -110,3 +111,32 @@ def test_a_node_that_knows_the_former_disk_by_another_name_finds_the_next_one(fi
     device = opener(here, replace(present, device=str(tmp_path / "nowhere")))()
     assert device.sectors == open_device(present.device, initiator="iqn.x", timeout_ms=15_000).sectors
     device.close()
+
+
+@pytest.mark.parametrize("known_by", ["path", "link", "hard link", "uuid"])
+def test_the_disk_of_a_resource_is_never_erased(file: NodeConfig, tmp_path: Path, known_by: str) -> None:
+    disk, signature = tmp_path / "disk", uuid.uuid4()
+    content = bytes(1_128) + signature.bytes + bytes(DISK_BYTES_MIN)
+    disk.write_bytes(content)
+    (tmp_path / "link").symlink_to(disk)
+    (tmp_path / "hard link").hardlink_to(disk)
+    name = {"path": str(disk), "uuid": str(signature)}.get(known_by, str(tmp_path / known_by))
+    wanted = QuorumRequest(place=str(disk), erase=True, claimed={"/dev/other": "Other", name: "Data"})
+
+    with pytest.raises(ClusterError, match="resource 'Data'"):
+        check_disk(wanted, file)
+    with pytest.raises(ClusterError, match="resource 'Data'"):
+        choose_on_running(wanted, file, THREE, base_index=40)
+    assert content == disk.read_bytes()
+
+
+def test_a_check_writes_nothing(file: NodeConfig, tmp_path: Path) -> None:
+    disk, content = tmp_path / "disk", b"mail" * 1_024 + bytes(DISK_BYTES_MIN)
+    disk.write_bytes(content)
+
+    with pytest.raises(ClusterError, match="--erase"):
+        check_disk(QuorumRequest(place=str(disk)), file)
+    check_disk(QuorumRequest(place=str(disk), erase=True), file, pause=lambda seconds: None)
+    check_disk(QuorumRequest(place=str(tmp_path / "new")), file)
+
+    assert (content, False) == (disk.read_bytes(), (tmp_path / "new").exists())

@@ -1,4 +1,4 @@
-"""Tests of which disks are refused as a quorum disk, that nothing is written to them, and what /force overrides."""
+"""Tests of which disks are refused as a quorum disk, that nothing is written to them, and what --erase overrides."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk
 OURS, OTHERS = "d9a6711baebd41b591887906406e16f2", "0123456789abcdef0123456789abcdef"
 PLACE = "/dev/quorum"
 WANTED = QuorumRequest(place=PLACE)
-FORCED = QuorumRequest(place=PLACE, force=True)
+FORCED = QuorumRequest(place=PLACE, erase=True)
 Setting = Callable[[MemoryDisk], None]
 
 
@@ -119,12 +119,12 @@ def reserved_and_of_another_cluster(disk: MemoryDisk) -> None:
 FOREIGN = pytest.mark.parametrize(
     ("setting", "words"),
     [
-        (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "--force"]),
-        (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "--force"]),
-        (with_a_damaged_superblock, ["damaged", "--resetquorumlog", "--force"]),
-        (with_data, ["holds data", "--force", "another disk"]),
-        (reserved, ["reserved by another machine", "0xabc", "--force clears"]),
-        (registered, ["registered by another machine", "0xac5, 0xac6, 0xac7, 0xac8 and others", "--force clears"]),
+        (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "--erase"]),
+        (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "--erase"]),
+        (with_a_damaged_superblock, ["damaged", "--resetquorumlog", "--erase"]),
+        (with_data, ["holds data", "--erase", "another disk"]),
+        (reserved, ["reserved by another machine", "0xabc", "--erase clears"]),
+        (registered, ["registered by another machine", "0xac5, 0xac6, 0xac7, 0xac8 and others", "--erase clears"]),
         (reserved_and_of_another_cluster, ["quorum disk of cluster 'OTHER'", "reserved by another machine", "0xabc"]),
     ],
     ids=lambda value: getattr(value, "__name__", None),
@@ -200,7 +200,7 @@ def test_force_does_not_take_a_disk_in_use(
         seen.append((bytes(disk.content), dict(disk.state.keys)))
 
     said = refused(FORCED, file, pause)
-    assert "Not even --force" in said
+    assert "Not even --erase" in said
     assert words in said
     assert seen == [(bytes(disk.content), disk.state.keys)]
 
@@ -228,7 +228,7 @@ def test_a_disk_in_use_on_this_machine_is_never_taken(
 ) -> None:
     for use in ("sdb1 is mounted at /srv", "sdb is used as swap", "sdb is part of md0", "it backs /dev/loop3"):
         monkeypatch.setattr(quorum_choice, "examine", lambda place, use=use: DeviceFacts(path=place, used_by=use))
-        said = refused(replace(WANTED, force=force), file, lambda seconds: None)
+        said = refused(replace(WANTED, erase=force), file, lambda seconds: None)
         assert use in said and "another disk" in said
     assert not disk.content.strip(b"\0")
 
@@ -236,7 +236,7 @@ def test_a_disk_in_use_on_this_machine_is_never_taken(
 @pytest.mark.parametrize("force", [False, True])
 def test_a_disk_that_is_too_small_is_never_taken(file: NodeConfig, disk: MemoryDisk, force: bool) -> None:
     del disk.content[-SECTOR_BYTES:]
-    said = refused(replace(WANTED, force=force), file, lambda seconds: None)
+    said = refused(replace(WANTED, erase=force), file, lambda seconds: None)
     assert PLACE in said and "50 MB" in said and "larger" in said
     assert not disk.content.strip(b"\0")
 

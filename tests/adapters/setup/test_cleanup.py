@@ -329,7 +329,7 @@ def test_an_unreadable_marker_is_refused(tmp_path: Path) -> None:
     [
         (None, "had no other node, so it is gone"),
         (cluster(node(1)), "had no other node, so it is gone"),
-        (replace(cluster(node(1)), quorum=DISK), "another cluster can take the disk with --force"),
+        (replace(cluster(node(1)), quorum=DISK), "another cluster can take the disk with --erase"),
         (replace(THREE, quorum=DISK), "does not prevent another node from owning the disk."),
         (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness directory /mnt/w was not changed"),
         (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 had already evicted NODE1"),

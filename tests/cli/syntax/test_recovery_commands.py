@@ -59,7 +59,11 @@ def test_the_confirmation_of_a_repair_overwrites_no_data(access, cluster):
 
     output = cluster("quorum set disk --path /dev/data --force")
 
-    assert "holds ext4" in output and "Quorum was forced" in output
+    assert "holds ext4" in output
+    assert "fixquorum" == access.read_only_switch, "the disk is examined before quorum is forced"
+    assert "All other nodes must be stopped" in cluster("quorum set disk --path /dev/data --erase")
+    assert "Quorum was forced" in cluster("quorum set disk --path /dev/data --erase --force --no-wait")
+    assert "/dev/data" == access.config().quorum.device
 
 
 def test_the_status_names_the_switch_or_the_lost_disk(access, cluster, monkeypatch):

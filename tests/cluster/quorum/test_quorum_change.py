@@ -148,7 +148,7 @@ def test_refused_quorum_changes_name_the_remedy(cluster: Cluster, tmp_path: Path
     occupied = tmp_path / "data"
     occupied.write_bytes(b"mail" * 4096 + bytes(DISK_BYTES_MIN))
     refused = first.cluster("/quorum:disk", f"/path:{occupied}")
-    assert "use --force to overwrite it" in refused.stdout + refused.stderr
-    same = first.cluster("/quorum:disk", f"/path:{present['device']}", "/force")
+    assert "use --erase to overwrite it" in refused.stdout + refused.stderr
+    same = first.cluster("/quorum:disk", f"/path:{present['device']}", "/erase")
     assert same.returncode == 0
     assert cluster.query("/quorum", on=first)["generation"] == present["generation"]

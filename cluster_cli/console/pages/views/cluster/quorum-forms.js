@@ -15,7 +15,7 @@ export const MODES = {
 };
 
 const DISK_HELP = `A device, a file on a share, or iscsi://HOST/TARGET/LUN. If it is empty, a suitable disk is chosen.
-  A disk that holds data is refused; it can be overwritten only in a terminal, with --force.`;
+  A disk that holds data is refused; it can be overwritten only in a terminal, with --erase.`;
 const WITNESS_HELP = `witness://HOST for the witness daemon, s3://BUCKET?region=REGION, azure://ACCOUNT/CONTAINER, or a
   directory on a share that every node mounts and no node serves. If it is empty, the witness is removed.`;
 const CREDENTIAL_HELP = `Only for a URL: the line from "clussvc witness add", ACCESS_KEY_ID:SECRET_ACCESS_KEY, or an
