@@ -14,7 +14,9 @@ from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.core.quorum import QuorumState
 from clussvc.global_update.updates import Batch, CreateCluster, SetVoter, Update
-from clussvc.groups.planning.coordinator import Coordination, coordinate
+from clussvc.groups.owner.handover import shutdown_moves
+from clussvc.groups.planning.coordinator import UPDATES_PER_BATCH_MAX, Coordination, coordinate
+from clussvc.groups.planning.draft import PlannedUpdate
 from clussvc.groups.planning.failback_delay import UptimeTracker
 from clussvc.groups.planning.failover_delay import DownTimers
 from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
@@ -30,6 +32,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.states import NodePhase
+from clussvc.quorum.departure import is_shutting_down
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker
 from clussvc.quorum.virtual_voter import is_virtual_voter
 from clussvc.recovery.fencing import fencing_delay_ms
@@ -132,7 +135,9 @@ class CoordinatorRole:
         cut_off = still_fenced_nodes(config, context.table, now_ms)
         unavailable = {**self._health.links.unfit, **cut_off, **self._health.unhealthy_nodes(config), **blocked}
         request = context.admission.open_request
-        return coordinate(
+        plan_due = self._replanning.due(config, unavailable, now_ms)
+        shuts_down = is_shutting_down(config)
+        decided = coordinate(
             config,
             context.table,
             node=context.node,
@@ -143,7 +148,7 @@ class CoordinatorRole:
             decision=quorum.witness.decision,
             now_ms=now_ms,
             wall_ms=context.wall_ms,
-            plan_due=self._replanning.due(config, unavailable, now_ms),
+            plan_due=plan_due and not shuts_down,
             fenced=(*fenced, *declare_waiting_down(config, blocked), *end_waits(config, context.table)),
             unfit=unavailable,
             excluded=self._health.links.excluded,
@@ -152,6 +157,13 @@ class CoordinatorRole:
             down_ms=self._down_timers.down_ms(config, context.table, context.node, now_ms),
             holds_elapsed=self._maintenance.elapsed(now_ms),
         )
+        if not shuts_down and not (decided.updates and quorum.rests_on_stopping_nodes(config)):
+            return decided
+        # Whatever started now would lose quorum before it could stop.
+        updates = [update for update in decided.updates if not isinstance(update, PlannedUpdate)]
+        if shuts_down:
+            updates += shutdown_moves(config)
+        return replace(decided, updates=tuple(updates[:UPDATES_PER_BATCH_MAX]), planned=False)
 
     def _failure_quorum(self, config: Config) -> FailureQuorum:
         """Return the nodes that decide whether a silent node is down, and the silent nodes that are spared for now."""

@@ -20,7 +20,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``timing``        measured delays, stall reports and the profile ``auto``
 ``coordination``  the log leader's regroup, placement and fencing
 ``commands``      checks of administrators' commands against live state
-``shutdown``      the graceful stop
+``shutdown``      the graceful stop of the node, and its part in a shutdown of the cluster
 ``outage``        when the node stopped serving, and the report of that
 ================  ======================================================================
 
@@ -699,17 +699,20 @@ class NodeCore:
         context.actions.append(PrepareLastWill(incarnation=incarnation))
         context.log("node.admitted", f"{context.name} has joined the cluster.", 1062)
 
-    def _release(self, reason: str, *, suspend: bool = False) -> None:
+    def _release(self, reason: str, *, suspend: bool = False, planned: bool = False) -> None:
         """End this incarnation and terminate all resources. The node then requests admission again, or stops.
 
-        With ``suspend``, the groups are suspended instead where that is possible.
+        With ``suspend``, the groups are suspended instead where that is possible. With ``planned``, they have stopped.
         """
         context = self._context
         suspend = suspend and self._resources.can_suspend and not context.admission.stop_wanted
         scope = "the resources that need quorum" if self._resources.autonomy.held else "all its resources"
         action = "suspending or terminating" if suspend else "terminating"
-        context.log("node.releasing", f"{context.name} is {action} {scope}: {reason}.", 1177, Severity.WARNING)
-        self._outages.begin(reason, self._timing.stalled_from_ms)
+        if planned:
+            context.log("node.releasing", f"{context.name} has stopped {scope}: {reason}.", 0)
+        else:
+            context.log("node.releasing", f"{context.name} is {action} {scope}: {reason}.", 1177, Severity.WARNING)
+        self._outages.begin(reason, self._timing.stalled_from_ms, planned=planned)
         context.admission.released(reason, context.now_ms + context.timing.release_budget_ms)
         self._resources.end_incarnation(reason, suspend=suspend, stalled_from_ms=self._timing.stalled_from_ms)
         self._conclude(context.proposals.released(reason))
@@ -737,6 +740,7 @@ class NodeCore:
             admission.unclean()
         if admission.phase is NodePhase.ASKING and not admission.open_request:
             ready = context.member is not None and self._health.may_request_admission
+            ready = ready and not self._stop.defers_admission
             if ready and self._quorum.until_ms() > context.now_ms:
                 admission.request_admission()
 
@@ -750,6 +754,8 @@ class NodeCore:
         resources.start_monitors()
         if overdue := context.proposals.overdue(context.now_ms):
             self._conclude(overdue)
+        if admission.phase is NodePhase.MEMBER and (reason := self._stop.stand_down()):
+            self._release(reason, planned=True)
         if not admission.active:
             self._advance_phase()
         self._stop.step()

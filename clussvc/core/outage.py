@@ -32,7 +32,7 @@ class OutageTracker:
         self._ended: tuple[OpenOutage, ReportNodeOutage] | None = None
         self._request: RequestId | None = None
 
-    def begin(self, reason: str, stalled_from_ms: int | None = None) -> None:
+    def begin(self, reason: str, stalled_from_ms: int | None = None, *, planned: bool = False) -> None:
         """Note that the node has stopped serving. After a stall it cannot have served since the stall began, or, if
         only its service was stalled, since its lease expired.
         """
@@ -44,7 +44,7 @@ class OutageTracker:
             began_ms=began_ms,
             uncertainty_ms=min(context.now_ms - began_ms, context.timing.lease_ms),
             because=reason if stalled_from_ms is None else f"it was stalled, and {reason}",
-            planned=context.admission.stop_wanted,
+            planned=planned or context.admission.stop_wanted,
         )
         self._serving = {node.id: node.incarnation for node in config.nodes.values() if node.up}
         self._declared_down = False

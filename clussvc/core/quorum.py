@@ -22,6 +22,7 @@ from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.missing_votes import describe_missing_votes
 from clussvc.model.voting.witness import Witness, WitnessTie
+from clussvc.quorum.departure import rests_on_stopping_nodes
 from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.arbitration import DEMANDS_DISK
 from clussvc.quorum.disk.messages import (
@@ -109,6 +110,20 @@ class QuorumState:
         voters, remaining = self._context.voters, self.voter_sets[-1]
         quorum = self.lease.failure_quorum(voters)
         return quorum if self.disk is not None or remaining == voters else replace(quorum, reduced_voters=remaining)
+
+    def rests_on_stopping_nodes(self, config: Config) -> bool:
+        """Return whether quorum will end with the leases from the nodes that are stopping or have just stopped."""
+        return rests_on_stopping_nodes(config, self.recent_phases(config))
+
+    def recent_phases(self, config: Config) -> dict[NodeId, NodePhase]:
+        """Return the phases of this node and of those that it has heard within a lease."""
+        context = self._context
+        phases = {context.node: context.phase} if context.node in config.nodes else {}
+        for node in config.nodes:
+            heartbeat = context.table.last(node)
+            if heartbeat is not None and context.table.unheard_ms(node, context.now_ms) <= context.timing.lease_ms:
+                phases[node] = heartbeat.phase
+        return phases
 
     def loss_reason(self, *, was_stalled: bool) -> str:
         """Return the reason for quorum loss. After its own stall, a node cannot tell which of the others answered."""

@@ -2,8 +2,12 @@
 
 A resource that is stopping is limited only by its own timeout, which its monitor enforces.
 
-If all nodes are stopping, each stays a member until the groups of all have stopped. The last ones would otherwise lose
-quorum, and their resources would be terminated instead of stopped cleanly.
+If quorum would end without the stopping nodes, the cluster shuts down (docs/decisions/shutdown.md):
+
+1. The stopping nodes stay members, while the coordinator has all groups that need quorum stopped.
+2. The remaining nodes *stand down*: they end their incarnations and are recorded as stopped. Their services keep
+   running, and request admission when enough nodes are back.
+3. The stopping nodes are recorded as stopped, and exit together.
 """
 
 from __future__ import annotations
@@ -16,21 +20,28 @@ from clussvc.core.resources import LocalResources
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.stops import kill_record
 from clussvc.global_update.updates import NodeDown, ReportStops, StopNode
-from clussvc.groups.owner.handover import awaits_remote_stop
+from clussvc.groups.owner.handover import awaits_remote_stop, groups_to_stop, shutdown_reason
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX
 from clussvc.membership.admission import STOP_TIMEOUT_MS
 from clussvc.model.config import Config, Node
+from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.quorum.virtual_voter import voter_sets
+from clussvc.quorum.departure import (
+    can_keep_quorum,
+    is_log_member_needed,
+    is_shutting_down,
+    is_vote_needed,
+    staying_nodes,
+)
 
 TERMINATE_TIMEOUT_MS = 10_000
-"""Time for terminating the remaining resources while the service stops."""
+"""Time for terminating the remaining resources and leaving the cluster while the service stops."""
 
 PROGRESS_INTERVAL_MS = 1_000
 """How often a stopping node checks whether resources are stopping."""
 
 LEAVE_TIMEOUT_MS = 3_000
-"""How long a stopping node waits for the log to record it as down. Otherwise the others notice its silence."""
+"""How long a stopping node waits for the log to record nodes as down, or for the next change of votes."""
 
 
 class StopSequence:
@@ -43,6 +54,12 @@ class StopSequence:
         self._exit_by_ms: int | None = None
         self._check_at_ms = 0
         self._gave_up = False
+        self._all_stopped_ms: int | None = None
+        """When the last group of a shutdown had stopped."""
+        self._votes: tuple[int, frozenset[NodeId]] | None = None
+        """The voters version and the log's members when the time for leaving was last extended."""
+        self._stood_down: tuple[str, int] | None = None
+        """Why and when this node stood down. None once it is a member again."""
 
     @property
     def deadline_ms(self) -> int | None:
@@ -70,6 +87,8 @@ class StopSequence:
         member = context.member
         if admission.phase is NodePhase.MEMBER and member is not None and (admission.stop_wanted or member.stopping):
             self._hand_over(member)
+        if self._stood_down is not None and not admission.active and admission.phase is not NodePhase.STOPPED:
+            self._report_standing_down(self._stood_down[0])
         if admission.phase is not NodePhase.STOPPING:
             return
         if monitors.clean:
@@ -85,7 +104,7 @@ class StopSequence:
         self._context.admission.until_ms = None  # All that needs quorum has stopped, so nothing calls for self-fencing.
         if self._exit_by_ms is None or self._is_stopping_locally():
             self._exit_by_ms = now_ms + TERMINATE_TIMEOUT_MS
-        if not self._resources.runs_autonomously or now_ms >= self._exit_by_ms:
+        if not (self._resources.runs_autonomously or self._awaits_last_entries()) or now_ms >= self._exit_by_ms:
             self.finish("all resources are terminated")
 
     def _is_stopping_locally(self) -> bool:
@@ -101,7 +120,8 @@ class StopSequence:
         self._context.actions.append(StopService(reason=reason))
 
     def _hand_over(self, member: Node) -> None:
-        context = self._context
+        context, config = self._context, self._context.config
+        assert config is not None
         is_due = context.now_ms >= min(self._check_at_ms, context.admission.until_ms or 0)
         if is_due:
             self._check_at_ms = context.now_ms + PROGRESS_INTERVAL_MS
@@ -110,7 +130,7 @@ class StopSequence:
             self._report_kills()
         if not member.stopping:
             context.propose("stop", StopNode(node=context.node))
-        if overdue or (member.stopping and not self._awaits_groups()):
+        if overdue or (member.stopping and not self._is_awaited(config)):
             context.admission.handed_over(context.now_ms + TERMINATE_TIMEOUT_MS)
             self._resources.terminate_everything("the service is stopping")
 
@@ -140,48 +160,118 @@ class StopSequence:
         if running and allowed_at_level(config, report):
             context.propose("kills", report)
 
-    def _awaits_groups(self) -> bool:
-        config = self._context.config
-        assert config is not None
-        if any(config.all_stopping or each.node == self._context.node for each in config.deleted.values()):
-            return True
+    def _is_awaited(self, config: Config) -> bool:
+        """Return whether this stopping node must stay a member: for its own groups, for its vote, or in a shutdown."""
+        context, shuts_down = self._context, is_shutting_down(config)
+        if not (shuts_down and _all_stopped(config)):
+            self._all_stopped_ms = None
+        elif self._all_stopped_ms is None:
+            self._all_stopped_ms = context.now_ms
         if self._resources.autonomy.held:
             return True
-        if config.all_stopping:
-            return any(group.owned is not None for group in config.groups.values())
-        return bool(config.groups_owned_by(self._context.node))
+        if shuts_down:
+            if self._all_stopped_ms is None:
+                return True
+            return bool(staying_nodes(config)) and context.now_ms < self._all_stopped_ms + LEAVE_TIMEOUT_MS
+        has_deleted = any(each.node == context.node for each in config.deleted.values())
+        return has_deleted or bool(config.groups_owned_by(context.node)) or is_vote_needed(config, context.node)
 
     def _leave_cluster(self) -> None:
+        """Have this node recorded as down, and exit as soon as the others can do without it."""
         context, config, member = self._context, self._context.config, self._context.member
         assert config is not None
-        if self._leave_by_ms is None:
-            self._leave_by_ms = context.now_ms + LEAVE_TIMEOUT_MS
-        if member is None or not member.up or context.now_ms >= self._leave_by_ms:
+        self._extend_leaving(config)
+        is_last = not can_keep_quorum(config)
+        if is_last:
+            # A node that remained recorded as up would be declared failed, and fenced, if the others started first.
+            is_needed = any(node.stopping for node in config.nodes.values())
+        else:
+            is_needed = is_vote_needed(config, context.node) or self._is_needed_by_log(config)
+        if member is None or context.now_ms >= (self._leave_by_ms or 0) or not (member.up or is_needed):
             self.finish("it no longer runs any group")
-        elif not self._vote_still_needed(config):
-            # Below level 2, only the usual reason marks a clean stop.
-            is_last = config.all_stopping and config.level >= 2
+        elif member.up and (is_last or not (is_needed and context.leader.here)):
+            # A follower leaves the Raft log only once it is down. The leader has its vote dropped while it is up.
             because = "the whole cluster was shutting down" if is_last else HANDED_OVER
-            if self._gave_up and config.level >= 2:
+            if self._gave_up:
                 because = "it terminated the groups that it could not hand over"
-            down = NodeDown(
-                node=context.node,
-                incarnation=context.admission.incarnation,
-                voters_version=config.voters_version,
-                because=because,
-                stopped=True,
-            )
-            context.propose("farewell", down)
+            self._propose_down(config, because)
 
-    def _vote_still_needed(self, config: Config) -> bool:
-        """Return whether this stopping node must stay until dynamic votes give the others a majority without it."""
-        me, leader = self._context.node, self._context.leader
-        if not config.dynamic_votes or self._quorum.disk is not None:
+    def _extend_leaving(self, config: Config) -> None:
+        """Set the time for leaving, and renew it while votes change or the other stopping nodes make progress."""
+        context, admission = self._context, self._context.admission
+        leave_by_ms = context.now_ms + LEAVE_TIMEOUT_MS
+        votes = config.voters_version, context.leader.members
+        if votes != self._votes:
+            self._votes = votes
+            self._leave_by_ms = min(leave_by_ms, admission.until_ms or 0)
+        if context.now_ms >= self._check_at_ms:
+            self._check_at_ms = context.now_ms + PROGRESS_INTERVAL_MS
+            if self._progresses():
+                self._leave_by_ms = leave_by_ms
+                admission.until_ms = context.now_ms + TERMINATE_TIMEOUT_MS
+
+    def _is_needed_by_log(self, config: Config) -> bool:
+        """Return whether the staying nodes may be unable to commit without this one."""
+        context, members = self._context, self._context.leader.members
+        if not context.leader.here:
+            if not config.dynamic_votes:
+                return False
+            # Only the leader knows which of the stopping nodes have been removed from the log, so assume none.
+            running = staying_nodes(config).union(self._quorum.recent_phases(config))
+            members = frozenset(node for node in running if config.nodes[node].weight)
+        return is_log_member_needed(config, context.node, members, self._quorum.witness.decision)
+
+    def _propose_down(self, config: Config, because: str) -> None:
+        context = self._context
+        down = NodeDown(
+            node=context.node,
+            incarnation=context.admission.incarnation,
+            voters_version=config.voters_version,
+            # Below level 2, only the usual reason marks a clean stop.
+            because=because if config.level >= 2 else HANDED_OVER,
+            stopped=True,
+        )
+        context.propose("farewell", down)
+
+    # --- a node that remains in a shutdown ----------------------------------------------------------------------------
+
+    def stand_down(self) -> str:
+        """Return the reason if this member, which is not stopping, must now end its incarnation in a shutdown.
+
+        Its own stop may come when there is no quorum to record it, so it is recorded as stopped in advance.
+        """
+        context, config, member = self._context, self._context.config, self._context.member
+        self._stood_down = None
+        if config is None or member is None or context.admission.stop_wanted or member.stopping:
+            return ""
+        if not (is_shutting_down(config) and _all_stopped(config) and self._quorum.rests_on_stopping_nodes(config)):
+            return ""
+        if member.paused and self._resources.autonomy.held:
+            return ""  # A paused node that is down counts as drained, and would stop its autonomous instances.
+        self._stood_down = shutdown_reason(config), context.now_ms
+        return shutdown_reason(config)
+
+    @property
+    def defers_admission(self) -> bool:
+        """Whether this node has stood down, and the quorum that could admit it is about to end."""
+        config = self._context.config
+        return self._stood_down is not None and config is not None and self._quorum.rests_on_stopping_nodes(config)
+
+    def _report_standing_down(self, because: str) -> None:
+        context, config, member = self._context, self._context.config, self._context.member
+        is_recorded_up = member is not None and member.up and member.incarnation == context.admission.incarnation
+        if config is not None and is_recorded_up and self._resources.holds_nothing:
+            self._propose_down(config, because)
+
+    def _awaits_last_entries(self) -> bool:
+        """Return whether this node has just stood down, and its vote may be needed to record the others as down."""
+        context, config = self._context, self._context.config
+        if self._stood_down is None or config is None:
             return False
-        if not any(each.up and not each.stopping for each in config.nodes.values() if each.id != me):
-            return False
-        if config.nodes[me].voter and len(config.voters) <= 2:
-            return True
-        # The leader must not leave the Raft log without a majority.
-        sets = voter_sets(leader.members | {me}, None)
-        return leader.here and not any(2 * len(each - {me}) > len(each) for each in sets)
+        is_recent = context.now_ms < self._stood_down[1] + LEAVE_TIMEOUT_MS
+        return is_recent and any(node.up for node in config.nodes.values())
+
+
+def _all_stopped(config: Config) -> bool:
+    """Return whether nothing runs that a shutdown has to stop."""
+    return not config.deleted and next(groups_to_stop(config), None) is None

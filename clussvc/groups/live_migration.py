@@ -12,6 +12,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import LiveMigration
 from clussvc.model.states import CONSTRAINT_CAUSES, ResourceState, StateChangeReason
+from clussvc.quorum.departure import is_shutting_down
 from clussvc.resource_manager.known_types import find_type
 
 
@@ -21,6 +22,9 @@ def migrating_resources(config: Config, group: Group, resources: Iterable[Resour
         return []
     if group.waiting or (group.move.to is None and group.move.cause in CONSTRAINT_CAUSES):
         return []
+    target = config.nodes.get(group.move.to) if group.move.to is not None else None
+    if (target is not None and target.stopping) or is_shutting_down(config):
+        return []  # The target will not be assigned the group, so what it received would be lost.
     return [
         each
         for each in resources

@@ -25,6 +25,7 @@ from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.departure import is_shutting_down
 from clussvc.quorum.non_voters import unwanted_voters
 from clussvc.quorum.ranking import RANKING_LEVEL, vote_rank
 from clussvc.recovery.waits import waits_in
@@ -348,7 +349,7 @@ def _weight_change(config: Config, candidates: list[NodeId]) -> SetVoter | None:
     """Return the next step if a node with NodeWeight 0 has a vote: first add the other nodes' votes, then remove it."""
     if all(node.weight or not node.voter for node in config.nodes.values()):
         return None
-    steps = [(each, True) for each in candidates if not config.nodes[each].stopping]
+    steps = [(each, True) for each in candidates]
     steps += [(each.id, False) for each in unwanted_voters(config) if not down_voters_needed(config, each)]
     return SetVoter(node=steps[0][0], voter=steps[0][1], voters_version=config.voters_version) if steps else None
 
@@ -371,19 +372,18 @@ def _dynamic_change(config: Config, candidates: list[NodeId], coordinator: NodeI
     """Return the next vote change under dynamic quorum.
 
     Nodes that are down or stopping lose their votes, and an even number of votes is made odd unless a witness breaks
-    ties. A stopping node with the only vote first passes it on. If all nodes are stopping, they keep their votes, so
+    ties. A stopping node with the only vote first passes it on. In a shutdown of the cluster, all keep their votes, so
     that any majority of them can start the cluster again.
 
     The spare vote is taken from the node with the lowest rank (:mod:`clussvc.quorum.ranking`). If that node later
     outranks a voter, it gets its vote back, and the next step takes the other's.
     """
-    if config.all_stopping:
+    if is_shutting_down(config):
         return None
     version, voters = config.voters_version, [config.nodes[each] for each in sorted(config.voters)]
     for voter in voters:
         if not voter.up and len(voters) > 1 and not down_voters_needed(config, voter):
             return SetVoter(node=voter.id, voter=False, voters_version=version)
-    candidates = [each for each in candidates if not config.nodes[each].stopping]
     stopping = [voter for voter in voters if voter.stopping]
     if len(voters) == 1 and stopping and candidates:
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
@@ -430,6 +430,7 @@ def _vote_candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now
         for candidate in up
         if not config.nodes[candidate].voter
         and config.nodes[candidate].weight
+        and not config.nodes[candidate].stopping
         and all(
             receives_from(config, table, one, other, node=node, now_ms=now_ms)
             for peer in up

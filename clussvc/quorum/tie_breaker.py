@@ -150,9 +150,12 @@ def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId,
     """Return whether the node is reachable, allowing for a slower timing profile that it may still be using.
 
     A node outside the log has not learned of a faster profile, and would seem unreachable between two of its
-    heartbeats. The steps that prepare for adding the node would then be done and undone repeatedly.
+    heartbeats. The steps that prepare for adding the node would then be done and undone repeatedly. A node
+    that is about to exit is not awaited.
     """
     last = table.last(node)
+    if last is not None and last.phase in (NodePhase.STOPPING, NodePhase.STOPPED):
+        return False
     if last is not None and last.phase is NodePhase.ASKING and last.voters_version < config.timing_version:
         return _is_reachable(config, table, me, node, now_ms, interval_ms=SLOWEST_INTERVAL_MS)
     return _is_reachable(config, table, me, node, now_ms)

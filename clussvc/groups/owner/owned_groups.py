@@ -30,6 +30,7 @@ from clussvc.groups.networks import peer_addresses, properties_on_node
 from clussvc.groups.owner.deleted import NO_DELETIONS, deletions_in
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.group_changes import update_groups
+from clussvc.groups.owner.handover import outlasts_primary
 from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX, FailoverTrigger, Sequencer, Step
 from clussvc.groups.owner.serving import follows_group, group_serves
 from clussvc.groups.owner.start_records import automatic_delay_report, begin_start, record_start, unreported_start
@@ -646,7 +647,7 @@ class OwnedGroups:
 
     def _step_group(self, config: Config, group: Group, now_ms: int, ready: MonitorReady) -> Step:
         outlasts = bool(stopping_dependents(config, group)) or awaits_demotion(config, group)
-        outlasts = outlasts or awaits_test(config, group)
+        outlasts = outlasts or awaits_test(config, group) or outlasts_primary(config, group)
         outlasts = outlasts and group.id not in self.detached
         if outlasts:
             self._outlasting.add(group.id)

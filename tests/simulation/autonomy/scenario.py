@@ -29,8 +29,8 @@ SETTLE_MS = 12_000
 class FarmWorld(World):
     """A world whose services keep a permit, as ``clussvc.service.workers.permits`` does."""
 
-    def __init__(self, **options):
-        super().__init__(newest=True, timing=PROFILES["vm"], **options)
+    def __init__(self, timing=PROFILES["vm"], **options):
+        super().__init__(newest=True, timing=timing, **options)
         self.cleans_evicted = False
         self.permits = dict.fromkeys(self.nodes, permits.Permit())
         self.starts = Counter()
