@@ -517,6 +517,7 @@ class LocalResources:
             return
         # The next owner needs the properties that the group's resources have set.
         unsaved = {config.resources[each].group for each in self._properties.resources() if each in config.resources}
+        unsaved |= self._notices.groups_at_risk(config)
         ready = tuple(each for each in releases if each.group not in unsaved)[:RELEASES_PER_ENTRY_MAX]
         if ready:
             self._context.propose(RELEASE, Batch(updates=ready) if len(ready) > 1 else ready[0])
@@ -609,7 +610,8 @@ class LocalResources:
             message = f"A property set by a resource was not stored: {refusal.message}"
             context.log("property.lost", message, 0, Severity.ERROR)
             if config is not None and is_checkpoint(change.name, change.resource):
-                self._notices.add(EventReported(resource=change.resource, text=refusal.message, error=True), config)
+                warning = WarningChanged(resource=change.resource, key=change.name, text=refusal.message)
+                self._notices.add(warning, config)
         self._notices.settled(request)
         self._ended_suspensions.settled(request)
         self._overlaps.settled(request)
