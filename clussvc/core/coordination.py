@@ -160,7 +160,7 @@ class CoordinatorRole:
         if not shuts_down and not (decided.updates and quorum.rests_on_stopping_nodes(config)):
             return decided
         # Whatever started now would lose quorum before it could stop.
-        updates = [update for update in decided.updates if not isinstance(update, PlannedUpdate)]
+        updates: list[Update] = [update for update in decided.updates if not isinstance(update, PlannedUpdate)]
         if shuts_down:
             updates += shutdown_moves(config)
         return replace(decided, updates=tuple(updates[:UPDATES_PER_BATCH_MAX]), planned=False)

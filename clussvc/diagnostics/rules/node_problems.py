@@ -46,6 +46,8 @@ def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:
         yield from _expiring_quorum(snapshot)
     elif view.read_only_switch:
         yield _read_only(snapshot)
+    elif view.holds_quorum and (expiring := list(_expiring_quorum(snapshot))):
+        yield from expiring
     else:
         yield _not_current(snapshot)
 

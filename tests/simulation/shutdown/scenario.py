@@ -89,7 +89,9 @@ class ShutdownWorld(FarmWorld):
         """Give each node a fence device, without whose success no group fails over."""
         for machine in self.nodes.values():
             name = f"pdu-{machine.name}"
-            device = updates.CreateFenceDevice(device=FenceDeviceId(name), name=name, node=machine.id, agent="fence_sim")
+            device = updates.CreateFenceDevice(
+                device=FenceDeviceId(name), name=name, node=machine.id, agent="fence_sim"
+            )
             assert self.do(device) is None
         assert self.do(updates.SetClusterProperties(common={"FencingRequired": 1})) is None
 
@@ -138,7 +140,8 @@ class Scenario:
         self._options = [option for option in options if rng.random() < 0.3]
 
     def __str__(self):
-        return f"{self._name}, {self._timing.profile}, with {self._options}, stops {self._stops} that take {self._stop_ms} ms"
+        cluster = f"{self._name}, {self._timing.profile}, {self._options}"
+        return f"{cluster}, stops {self._stops} that take {self._stop_ms} ms"
 
     def run(self):
         """Run the scenario, and raise an AssertionError if a check fails."""
