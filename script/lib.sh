@@ -307,7 +307,7 @@ made_from() { # Prints a hash of the inputs of .venv.
 
 is_compiled() { # Succeeds if every library of "ext-modules" in pyproject.toml exists.
     local name
-    for name in _native _durable_metadata _rpcbind_redirect _syncops_directory; do
+    for name in _native _commit_guard _durable_metadata _mariadb_reply_gate _rpcbind_redirect _syncops_directory; do
         compgen -G "$root/clussvc/native/$name*.so" >/dev/null || return 1
     done
 }

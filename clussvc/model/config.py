@@ -501,11 +501,11 @@ class Resource:
 
     @property
     def active_warnings(self) -> tuple[str, ...]:
-        """The texts of the resource's warnings; none while it is offline."""
+        """The distinct texts of the resource's warnings; none while it is offline."""
         if not self.warnings or self.state is ResourceState.OFFLINE:
             return ()
         hidden = (IGNORED_FAILURE, RESTART_PENDING_KEY, FAILED_ATTEMPT)
-        return tuple(text for key, text in self.warnings.items() if code_in(key) not in hidden)
+        return tuple(dict.fromkeys(text for key, text in self.warnings.items() if code_in(key) not in hidden))
 
     @property
     def restart_pending(self) -> str:

@@ -78,7 +78,10 @@ class HotRestart:
         self._lent_until_ms = max(previous.estate.leases_until_ms.values(), default=0) if previous else 0
         runs = releases()["runs"]
         self.monitors_release = previous.monitors_release if previous else runs
-        old = f"resource monitors keep running release {self.monitors_release} until the service is stopped"
+        old = (
+            f"resource monitors keep running release {self.monitors_release} until the service is stopped, so their"
+            " resources lack later protection against data loss"
+        )
         self.problem = old if runs != self.monitors_release else ""
         self.wait_reason = ""
         """Why the last attempt was postponed."""

@@ -88,6 +88,9 @@ def test_a_debian_cluster_is_checked_adopted_and_given_back(lab):
 
     assert "is complete" in run(two, *adopt)
     assert shell(one, f"cat {etc}/start.conf").endswith("disabled")
+    assert "1" == sql(one, f"host={NETWORK}.201 sslmode=require", "table cache")
+    sql(one, f"host={NETWORK}.201 sslmode=require", "drop table cache")
+    wait_until(lambda: "public.cache" not in one.cluster("status").stdout, "no rows are at risk")
     move(lab, "SQL", two)
     facts = "table orders; show work_mem; select map_name from pg_ident_file_mappings; insert into orders values (18)"
     assert ["17", "7MB", "staff"] == sql(one, f"host={NETWORK}.201 sslmode=require", facts).split()

@@ -281,6 +281,7 @@ def test_a_rollback_says_what_it_loses_and_keeps_the_new_data(database):
 
 def test_commits_between_two_attempts_survive_and_a_replica_has_the_way_back(database, upgrade):
     one, first = database.lab[1], database.primary
+    sql(database, "create unlogged table cache as select 7 n; comment on table cache is 'clussvc: disposable'")
     assert run_one_step(one, *upgrade)
     assert (first.directory / "sql/upgrading.done").exists()
     database.command("group", "SQL Copies", "/online", "/wait:60")
@@ -291,6 +292,7 @@ def test_commits_between_two_attempts_survive_and_a_replica_has_the_way_back(dat
     print(run(one, *upgrade))
 
     assert_everywhere(database, 18, 101)
+    assert "7" == sql(database, "table cache")
     shell(first, f"rm {SPACE}.clussvc-before-upgrade-*/PG_*/*/*")
     assert "was discarded or changed" in run(one, "upgrade", "SQL", "--rollback", "--force", status=1)
     other = next(node for node in database.lab.nodes if node is not first)

@@ -37,7 +37,7 @@ def test_pending_settings_are_read_from_the_status_of_a_primary():
         status.PENDING_VALUES: [("max_connections", "100", "50")],
         status.HEAVY_SLOTS: [],
     }
-    text = primary_status(*status.remarks(rows.get, unlogged=True))
+    text = primary_status(*status.remarks(rows.get))
 
     assert replica_status.settings_pending_restart(text) == "max_connections, shared_buffers"
     assert replica_status.lowered_settings(text) == "max_connections"

@@ -40,6 +40,7 @@ from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.config.changes import property_verdicts
+from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWatch
 from clussvc.resources.types.postgresql.replication import blockers, promotion
 from clussvc.resources.types.postgresql.replication.catch_up import CatchUp
 from clussvc.resources.types.postgresql.replication.durability import MODE_PROPERTIES
@@ -49,6 +50,7 @@ from clussvc.resources.types.postgresql.replication.sync import BEGIN_SEGMENT, S
 from clussvc.resources.types.postgresql.replication.takeover import RESUME, hasten_replay
 from clussvc.resources.types.postgresql.replication.unused_database import record_unused
 from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server import unlogged_rows
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
 from clussvc.resources.types.postgresql.server.data_sets import make_wal_directory
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, check_server, free_connections
@@ -119,6 +121,7 @@ class PostgreSQLPrimary(ResourceType):
         super().__init__(resource)
         self._sync: SyncStandbyManager | None = None
         self._probe: WriteProbe | None = None
+        self._unlogged: UnloggedTableWatch | None = None
         self._record: dict[str, Any] = {}
         self._standby: ReplicaLayout | None = None
         """In a standby cluster: the local replica, which is only watched."""
@@ -160,6 +163,8 @@ class PostgreSQLPrimary(ResourceType):
         with blockers.ending_readers(self.resource, layout):
             self._take_over(layout, copies)
         self._probe = WriteProbe(layout)
+        self._unlogged = UnloggedTableWatch(self.resource, layout)
+        self._unlogged.start()
 
     def _take_over(self, layout: ReplicaLayout, copies: Copies) -> None:
         copies = self._check_data(layout, copies)
@@ -261,16 +266,17 @@ class PostgreSQLPrimary(ResourceType):
 
     def _promote(self, layout: ReplicaLayout, sync: SyncStandbyManager, copies: Copies, timeline: int) -> None:
         origin = origin_of(layout)
-        skipped = fill_gaps(layout.data, timeline, lambda name, text: layout.write(f"data/pg_wal/{name}", text))
-        layout.clear_standby_mark()
-        sync.query("select pg_promote(false)")
 
         def promotion_finished() -> bool:
             return sync.query("select pg_is_in_recovery()") == [("f",)]
 
-        wait_while_recovering(
-            self.resource, layout.data, promotion_finished, "the promotion did not finish", every_ms=5
-        )
+        with unlogged_rows.restoring(self.resource, layout):
+            skipped = fill_gaps(layout.data, timeline, lambda name, text: layout.write(f"data/pg_wal/{name}", text))
+            layout.clear_standby_mark()
+            sync.query("select pg_promote(false)")
+            wait_while_recovering(
+                self.resource, layout.data, promotion_finished, "the promotion did not finish", every_ms=5
+            )
         if not origin.is_own:
             record_origin(layout, Origin.ADOPTED)
         promotion.clear_recovery_targets(layout, sync.query)
@@ -295,6 +301,8 @@ class PostgreSQLPrimary(ResourceType):
                 self._sync.await_return(session, in_sync)
                 self._out_of_sync_senders = {pid: started_at(pid) for pid in self._sync.out_of_sync_senders(session)}
             self._senders = blockers.logical_senders(session)
+        if self._unlogged is not None:
+            self._unlogged.check()
 
     def offline(self) -> None:
         """Shut down cleanly, so that the replicas receive all WAL and the next primary continues from its end."""
@@ -506,4 +514,6 @@ class PostgreSQLPrimary(ResourceType):
             sync.stop()
         if self._probe is not None:
             self._probe.stop()
+        if self._unlogged is not None:
+            self._unlogged.stop()
         self.close()

@@ -107,7 +107,8 @@ def _examine_data(context: Job, programs: Path, source: GuardedPath, found: dict
     if unlogged_tables(source):
         names = ", ".join(f"{name} in {database}" for name, database in found["catalog"].get("unlogged", {}).items())
         risks.append(
-            f"all rows of unlogged tables will be lost{names and f' ({names})'}. Run ALTER TABLE ... SET LOGGED"
+            f"all rows of unlogged tables will be lost at the first switchover or failover{names and f' ({names})'}."
+            " Run ALTER TABLE ... SET LOGGED"
         )
     if (source / "standby.signal").exists():
         risks.append(f"{source} is a standby, and may lack commits. Adopt the data of its primary")

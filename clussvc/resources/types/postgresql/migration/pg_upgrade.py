@@ -22,7 +22,7 @@ from clussvc.resources.types.postgresql.config.settings import FILE
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration.config_import import DISABLED
 from clussvc.resources.types.postgresql.migration.tools import control_of, output_of, scratch_directory, settings_text
-from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server import data_directory, data_sets, unlogged_rows
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout
@@ -163,9 +163,9 @@ class Conversion:
         for slot in layout.data.glob(f"pg_replslot/{SLOT_PREFIX}*"):
             slot.remove_tree()
         options = (f"--{name}={value}" for name, value in self._old_options().items())
-        output_of(
-            self._context, self._context.programs / "postgres", "--single", "-D", layout.data, *options, "postgres"
-        )
+        server = self._context.programs / "postgres"
+        with unlogged_rows.ending_recovery(layout):
+            output_of(self._context, server, "--single", "-D", layout.data, *options, "postgres")
 
     def _initdb(self, new: GuardedPath, wal: GuardedPath | None) -> None:
         context = self._context

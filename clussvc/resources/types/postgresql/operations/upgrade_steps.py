@@ -128,7 +128,7 @@ def exchange_data(run: Run, _: None) -> None:
         if failed.code == "data-outdated":
             raise Aborted(Win32.INVALID_FUNCTION, failed.message, "upgrade-failed") from failed
         raise
-    discard = {"Discard": code} if code else {}  # Unlogged tables are emptied at every restart.
+    discard = {"Discard": code} if code else {}  # This node is promoted, and so keeps its unlogged rows.
     run.change(database.change_of({"ProgramFolder": _target(record)["programs"], **discard}))
     if not record["back"] and not database.node(node)["in_sync"]:
         raise failure(f"{node} has fallen out of sync. Bring {database.group} online, and wait for it.")

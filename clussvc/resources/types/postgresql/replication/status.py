@@ -23,14 +23,12 @@ from pg_settings as used where pending_restart order by name
 """Query for the value in use and the configured value of each setting that waits for a restart."""
 
 
-def remarks(run_query: Callable[[str], list[Row]], *, unlogged: bool = False) -> Iterator[str]:
+def remarks(run_query: Callable[[str], list[Row]]) -> Iterator[str]:
     """Yield notes on the primary for administrators."""
     if pending := run_query(PENDING)[0][0]:
         yield f"{RESTART_PENDING}{pending}"
         if lowered := [name for name, used, wanted in run_query(PENDING_VALUES) if _is_lowered(name, used, wanted)]:
             yield f"{CANNOT_LOWER}{', '.join(lowered)}"
-    if unlogged:
-        yield "it has unlogged tables, which every move, restart and failover empties"
     for name, lost in run_query(HEAVY_SLOTS):
         yield f"the slot {name} " + ("was invalidated at KeepMB" if lost == "t" else "retains much WAL, up to KeepMB")
 

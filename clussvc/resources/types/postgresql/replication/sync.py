@@ -50,9 +50,7 @@ from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
 from clussvc.resources.types.postgresql.server.connection import Row, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
-from clussvc.resources.types.postgresql.server.origin import unlogged_tables
 
-UNLOGGED_EVERY_S: Final = 30.0
 APPLY_TIMEOUT_S: Final = 5.0
 RETURN_TIMEOUT_S: Final = 15.0
 RECONNECT_TIMEOUT_S: Final = 2.0
@@ -159,8 +157,7 @@ class SyncStandbyManager(SyncSetKeeper):
         self._waits = True
         """Whether the checkpointer knows that commits must wait. It does in a server that started as a standby."""
         self._floor = WalFloor()
-        self._unlogged = False
-        self._unlogged_at_s = self._archive_at_s = 0.0
+        self._archive_at_s = 0.0
 
     def prepare(self) -> None:
         """Set up the slots before the promotion, during which replicas and subscribers already connect."""
@@ -296,8 +293,8 @@ class SyncStandbyManager(SyncSetKeeper):
         )
 
     def primary_remarks(self) -> Iterable[str]:
-        """Report pending restarts, unlogged tables and slots that retain much WAL."""
-        return remarks(self.query, unlogged=self._has_unlogged_tables())
+        """Report pending restarts, and slots that retain much WAL."""
+        return remarks(self.query)
 
     def write_marker(self) -> None:
         """Write a commit record."""
@@ -333,17 +330,6 @@ class SyncStandbyManager(SyncSetKeeper):
             finally:
                 self.query("reset log_statement; reset log_min_duration_statement; reset log_min_error_statement")
             self._password = password, self.query(ROLE_STATE)
-
-    def _has_unlogged_tables(self) -> bool:
-        if time.monotonic() >= self._unlogged_at_s:
-            self._unlogged_at_s = time.monotonic() + UNLOGGED_EVERY_S
-            threading.Thread(target=self._find_unlogged_tables, name="unlogged tables", daemon=True).start()
-        return self._unlogged
-
-    def _find_unlogged_tables(self) -> None:
-        """List the files of all databases, which takes too long for the manager's own thread."""
-        with contextlib.suppress(OSError):
-            self._unlogged = bool(unlogged_tables(self._layout.data))
 
     def _slots_for(self, replicas: Names) -> str:
         return ",".join(sorted(map(slot_of, replicas))) if uses_failover_slots(self._layout) else ""

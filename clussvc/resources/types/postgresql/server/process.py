@@ -22,8 +22,9 @@ from clussvc.resources.types.postgresql.config.manager import ConfigManager
 from clussvc.resources.types.postgresql.config.node_files import restore_node_files
 from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer
 from clussvc.resources.types.postgresql.server import data_directory as data
-from clussvc.resources.types.postgresql.server import data_sets
+from clussvc.resources.types.postgresql.server import data_sets, unlogged_rows
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
+from clussvc.resources.types.postgresql.server.commit_guard import CommitGuard
 from clussvc.resources.types.postgresql.server.origin import (
     Origin,
     discard_code,
@@ -58,6 +59,7 @@ class ServerProcess:
         self.conninfo = ""
         """The primary_conninfo of the running server."""
         self._log = ServerLog(local.resource)
+        self._guard = CommitGuard(local.resource, local.layout)
         self._spawning = threading.Lock()
         """Held while a server is started, so that ``shut_down`` either prevents the start or stops that server."""
         self._quit_at_s: float | None = None
@@ -124,6 +126,8 @@ class ServerProcess:
             worker.before_start()
         self.settings.diverged = origin.is_own and self._forget_diverged_timelines()
         self.configuration.prepare_start(origin, is_restart=self.postmaster is not None)
+        unlogged_rows.before_start(layout)
+        environment = self._guard.prepare_start()
         self.conninfo = self._upstream.conninfo() if origin.is_own else ""
         layout.configure_standby(self.conninfo, managed=self.settings.managed, restoring=origin is Origin.RESTORE)
         self._quit_at_s = None
@@ -133,7 +137,9 @@ class ServerProcess:
                 raise ClusterError("not-permitted", "the resource is being stopped")
             self._unwatch()
             gate_of(layout.directory).begin(self._resource)
-            self.postmaster = self._log.start(self.settings.argv(), layout.user)
+            self.postmaster = self._log.start(
+                self.settings.argv(), layout.user, directory=str(layout.directory), environment=environment
+            )
             self.pidfd = pidfd_open(self.postmaster.pid)
             self._resource.watch_fd(self.pidfd, self._on_exit)
 
@@ -153,6 +159,7 @@ class ServerProcess:
             self.is_starting = False
         assert self.postmaster is not None
         require_listening(self.postmaster.pid, self._layout.port, ALL_ADDRESSES, data.PORT_REMEDY)
+        self._guard.report()
         self.settings.started()
         self.configure()
 
@@ -191,8 +198,8 @@ class ServerProcess:
         return bool(removed)
 
     def _protect_unlogged_tables(self) -> None:
-        """Refuse the first start of a foreign database that has data in unlogged tables, which a standby
-        would empty.
+        """Refuse the first start of a foreign database that has data in unlogged tables, which it loses if it
+        becomes a replica.
         """
         layout = self._layout
         if (
@@ -203,8 +210,8 @@ class ServerProcess:
         if unlogged_tables(layout.data):
             raise ClusterError(
                 "data-unusable",
-                f"{layout.data} has unlogged tables, which a start would empty. Start it by hand and run ALTER TABLE"
-                f" ... SET LOGGED, or accept the loss: {command('resource', 'set', self._resource.base_name)}"
+                f"{layout.data} has unlogged tables, which a replica loses. Start it by hand and run ALTER TABLE"
+                f" ... SET LOGGED, or accept that: {command('resource', 'set', self._resource.base_name)}"
                 f" Discard={discard_code(layout, 'unlogged')}",
             )
 

@@ -1,13 +1,20 @@
-"""The log file of a PostgreSQL server: what it writes to standard error, as with ``pg_ctl --log``."""
+"""The log file of a PostgreSQL server: what it writes to standard error, as with ``pg_ctl --log``.
+
+The server cannot reopen that file, so it is rotated by copying and truncating it.
+"""
 
 from __future__ import annotations
 
+import contextlib
 import os
+import threading
+import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from clussvc import masking
 from clussvc.linux.guarded import GuardedPath, UnsafePathError
+from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo
@@ -22,7 +29,13 @@ LOG_FILE: Final = PropertyInfo(
     reloadable=False,
 )
 TAIL_BYTES: Final = 4_096
+FILE_BYTES_MAX: Final = 64 << 20
+SIZE_CHECK_INTERVAL_S: Final = 1.0
+ROTATED_SUFFIX: Final = ".old"
+"""It differs from the suffixes of logrotate, which may also rotate the file."""
 _APPEND: Final = 'umask 027; exec "$@" >>"$0" 2>&1'
+_ROTATE: Final = 'umask 027; rm -f "$1"; { tail -c "$2"; head -c 4M; } <"$0" >"$1"; copied=$?; : >"$0"; exit $copied'
+"""``head`` adds what was written during the copy. The file is emptied even if the disk has no room for the copy."""
 
 
 def log_file_of(values: Mapping[str, PropertyValue]) -> ExternalLog | None:
@@ -46,7 +59,9 @@ class ServerLog:
         self._earlier_bytes = 0
         self._data: GuardedPath | None = None
 
-    def start(self, argv: Sequence[str], user: str) -> Process:
+    def start(
+        self, argv: Sequence[str], user: str, *, directory: str = "/", environment: Mapping[str, str] | None = None
+    ) -> Process:
         """Start the server as a process that is not essential. An unusable LogFile only causes a warning."""
         self._user = user
         self._data = GuardedPath(argv[argv.index("-D") + 1])
@@ -57,9 +72,15 @@ class ServerLog:
             self._path = ""
         else:
             self._resource.clear_warning("log")
+        self._rotate_if_full()
         self._earlier_bytes = self._size() if self._path else 0
         prefix = ["sh", "-c", _APPEND, self._path] if self._path else []
-        return self._resource.start_process([*prefix, *argv], user=user, essential=False)
+        server = self._resource.start_process(
+            [*prefix, *argv], user=user, folder=directory, environment=environment, essential=False
+        )
+        if self._path:
+            threading.Thread(target=self._watch_size, args=(server,), name="server log", daemon=True).start()
+        return server
 
     def tail(self) -> str:
         """Return the end of the output of a server that has exited."""
@@ -76,6 +97,23 @@ class ServerLog:
                 return masking.read_tail(log, min(new_bytes, TAIL_BYTES)).strip() if new_bytes else ""
         except OSError:
             return ""
+
+    def _watch_size(self, server: Process) -> None:
+        while server.ended is None:
+            if self._resource.may_serve and not self._resource.suspended:
+                with contextlib.suppress(ClusterError, OSError):  # The resource may be stopping.
+                    self._rotate_if_full()
+            time.sleep(SIZE_CHECK_INTERVAL_S)
+
+    def _rotate_if_full(self) -> None:
+        path = self._path
+        if not path or self._size() < FILE_BYTES_MAX:
+            return
+        argv = ["sh", "-c", _ROTATE, path, path + ROTATED_SUFFIX, str(FILE_BYTES_MAX)]
+        done = self._resource.run(argv, user=self._user)
+        self._earlier_bytes = 0
+        if done.status:
+            self._resource.log_warning(f"{path} was full, and its lines could not be kept: {done.output}")
 
     def _size(self) -> int:
         try:

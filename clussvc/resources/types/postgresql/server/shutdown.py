@@ -32,6 +32,12 @@ def shutdown_checkpoint(data: GuardedPath) -> WalPosition | None:
     return WalPosition(system=str(system), timeline=timeline, offset=location) if location == redo else None
 
 
+def is_shut_down(data: GuardedPath) -> bool:
+    """Return whether the last server was a primary and has shut down cleanly."""
+    control = _control_file(data)
+    return bool(control) and _STATE.unpack_from(control) == (_SHUT_DOWN,)
+
+
 def only_archiver_remains(data: GuardedPath) -> bool:
     """Return whether a stopping primary has written its last checkpoint, and has sent all WAL to its replicas."""
     titles = b"".join(each for each in _titles_after_shutdown(data).values() if each.startswith(b"postgres: "))
@@ -61,8 +67,7 @@ def _control_file(data: GuardedPath) -> bytes:
 
 def _titles_after_shutdown(data: GuardedPath) -> dict[int, bytes]:
     titles = {}
-    control = _control_file(data)
-    if control and _STATE.unpack_from(control) == (_SHUT_DOWN,):
+    if is_shut_down(data):
         for pid in _server_processes(data):
             with contextlib.suppress(OSError):
                 titles[pid] = Path(f"/proc/{pid}/cmdline").read_bytes()

@@ -220,7 +220,7 @@ def test_a_database_with_old_recovery_targets_and_unlogged_tables_is_taken_over(
 
     node.set(Discard=report.detail.rpartition("Discard=")[2][:8])
     node.up()
-    assert "0" == node.query("select count(*) from u")
+    assert "1" == node.query("select count(*) from u")
 
 
 def test_skipped_timelines_get_history_files_in_the_archive(node: Node) -> None:

@@ -34,6 +34,7 @@ from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.postgresql.server.data_directory import space_shortage
+from clussvc.resources.types.postgresql.server.server_log import FILE_BYTES_MAX
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 from tests.ports import free_port
 
@@ -523,3 +524,19 @@ def test_failures_are_explained_with_the_logging_collector_on(driver: Driver, fo
 
     (folder / "data/current_logfiles").write_text(f"stderr {__file__}\n")
     assert TYPE.external_log(wanted.private) is None
+
+
+def test_the_log_file_is_rotated_when_it_is_full(driver: Driver, folder: Path) -> None:
+    log, old = folder / "server.log", folder / "server.log.old"
+    wanted = database(folder, LogFile=str(log))
+    assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
+
+    for word in ("first", "second"):
+        ask(folder, wanted.private["Port"], f"do $$ begin raise log '%{word}', repeat('x', {FILE_BYTES_MAX}); end $$")
+        wait_until(lambda: log.stat().st_size < FILE_BYTES_MAX, "the log is rotated")
+        assert f"x{word}".encode() in old.read_bytes()
+        assert old.stat().st_size < 1.1 * FILE_BYTES_MAX
+
+    stop(driver, wanted)
+    assert "database system is shut down" in log.read_text()
+    assert ["server.log", "server.log.old"] == sorted(path.name for path in folder.glob("server.log*"))
