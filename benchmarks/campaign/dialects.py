@@ -44,6 +44,10 @@ class Dialect(ABC):
         """Log in. ``timeout_s`` limits the wait for every response."""
 
     @abstractmethod
+    def cancellation(self, session: Session) -> str:
+        """Return the statement with which another session cancels the statement of this one."""
+
+    @abstractmethod
     def is_writable(self, session: Session) -> bool: ...
 
     @abstractmethod

@@ -5,15 +5,16 @@ A fault names nodes by role. Its function returns when the fault is in place, an
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import random
 import signal
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Final
 
-from benchmarks.campaign.subject import Subject, must
+from benchmarks.campaign import administration
+from benchmarks.campaign.scene import Scene
+from benchmarks.campaign.subject import must
 from benchmarks.faults.catalogue import LINKS, PARTIAL
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.cluster import run_cli
@@ -25,37 +26,13 @@ ANY_ROLE: Final = ("primary", "synchronous", "primary", "other")
 REPLICAS: Final = ROLES[1:]
 HOLD_S: Final = (2.0, 5.0)
 STALLED_SYNC_MS: Final = 5_000
+SLOW_SYNC_MS: Final = 40
+SLOW_CHECKPOINT_TABLES: Final = 150
+SLOW_CHECKPOINT_S: Final = 8.0
 PORT_RULES: Final = {
     "from the primary": ("input", "iifname eth0 tcp sport"),
     "to the primary": ("output", "oifname eth0 tcp dport"),
 }
-
-
-@dataclass(kw_only=True)
-class Scene:
-    """What a fault acts on."""
-
-    database: Subject
-    nodes: Sequence[Node]
-    """The nodes in the order of ROLES."""
-    target: Node
-    rng: random.Random
-    wait: Callable[[float], None]
-    """Lets this many seconds pass, while services are supervised."""
-    await_service: Callable[[], bool]
-    undo: contextlib.ExitStack
-    notes: list[str] = field(default_factory=list)
-
-    @property
-    def others(self) -> list[Node]:
-        """The nodes other than the target, in random order."""
-        return self.rng.sample([node for node in self.nodes if node is not self.target], len(self.nodes) - 1)
-
-    def wait_up_to(self, limit_s: float) -> None:
-        """Wait for a random time between two steps of a fault."""
-        delay_s = self.rng.uniform(0, limit_s)
-        self.notes.append(f"after {delay_s:.2f} s")
-        self.wait(delay_s)
 
 
 # --- single faults ----------------------------------------------------------------------------------------------------
@@ -208,6 +185,21 @@ def crash_in_switchover(scene: Scene) -> None:
     scene.database.cut_power(scene.target)
 
 
+def isolate_during_slow_checkpoint(scene: Scene) -> None:
+    """Let the former primary return while its successor still syncs the files of many new tables."""
+    primary, *replicas = scene.nodes
+    with scene.database.dialect.session_on(primary) as session:
+        for number in range(SLOW_CHECKPOINT_TABLES):
+            session.execute(f"drop table if exists small_{number}")
+            session.execute(f"create table small_{number} (number bigint primary key)")
+    for node in replicas:
+        node.slow_disk(SLOW_SYNC_MS)
+    primary.mute()
+    assert scene.await_service(), "no server took over from the isolated primary"
+    primary.heal()
+    scene.wait(SLOW_CHECKPOINT_S)
+
+
 @dataclass(frozen=True, slots=True)
 class Kind:
     """A kind of fault."""
@@ -247,6 +239,14 @@ KINDS: Final = {
     "crash-primary-twice": Kind(crash_primary_twice, tolerable=()),
     "power-loss-without-primary": Kind(power_loss_without_primary, tolerable=(), hold_s=LONG_HOLD_S),
     "crash-in-switchover": Kind(crash_in_switchover, ROLES[:2], tolerable=()),
+    "slow-checkpoint": Kind(isolate_during_slow_checkpoint),
+    "recreate": Kind(administration.recreate, REPLICAS, hold_s=(0, 0)),
+    "recreate-without-primary": Kind(administration.recreate_without_primary, REPLICAS, tolerable=()),
+    "restore": Kind(administration.restore, REPLICAS, hold_s=(0, 0)),
+    "undo": Kind(administration.undo, REPLICAS, hold_s=(0, 0)),
+    "evict": Kind(administration.evict, ROLES, hold_s=(0, 0)),
+    "replace": Kind(administration.replace, ROLES, hold_s=(0, 0)),
+    "shutdown": Kind(administration.shut_all_down, hold_s=(0, 0)),
 }
 
 

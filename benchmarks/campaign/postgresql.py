@@ -8,9 +8,9 @@ from typing import Final
 
 from benchmarks.campaign.dialects import Dialect, ReadOnly, Rows, Session
 from benchmarks.campaign.subject import Supervised
-from cluster_cli.lab.lab import Node, Process
-from tests.lab.commit_client import Connection, run_query
-from tests.lab.replicated_database import MOUNT_POINT
+from cluster_cli.lab.lab import PREFIX, Node, Process
+from tests.lab.commit_client import RULE, Connection, run_query
+from tests.lab.replicated_database import ADDRESS, GROUP, MOUNT_POINT
 
 READ_ONLY_FIELD: Final = " C25006 "
 SCHEMA: Final = """
@@ -40,6 +40,10 @@ class PostgreSQLDialect(Dialect):
         session = _Session(connected, timeout_s)
         session.execute("set log_min_messages = fatal")  # The probes are refused 30 times a second.
         return session
+
+    def cancellation(self, session: Session) -> str:
+        ((process,),) = session.execute("select pg_backend_pid()")
+        return f"select pg_cancel_backend({process})"
 
     def is_writable(self, session: Session) -> bool:
         return session.execute("select pg_is_in_recovery()") == [("f",)]
@@ -75,7 +79,18 @@ class PostgreSQL(Supervised):
 
     def create(self) -> None:
         self.cluster.form(None)
-        super().create(settings="max_prepared_transactions=100", Readable="1")
+        self.declare(self.lab[1])
+        self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60")
+        self.create_tables()
+
+    def declare(self, owner: Node) -> None:
+        values = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}"
+        self.command("group", GROUP, "/create", f"/node:{owner.name}", "/template:postgresql-ha", *values)
+        properties = f"Access={RULE}", "Settings=max_prepared_transactions=100", "Readable=1"
+        self.command("res", f"{GROUP} Replica", "/priv", *properties)
+
+    def is_protected(self) -> bool:
+        return self.in_sync() == {node.name for node in self.lab.nodes}
 
     def create_tables(self) -> None:
         run_query(self.primary, MOUNT_POINT, SCHEMA)

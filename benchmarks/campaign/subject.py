@@ -12,8 +12,9 @@ from typing import Final
 from benchmarks.campaign.dialects import Dialect
 from benchmarks.campaign.disks import Disk, cut_power
 from cluster_cli.lab.lab import Lab, Node, Process, eventually
-from tests.lab.replicated_database import MOUNT_POINT, SETTLE_TIMEOUT_S, Database
+from tests.lab.replicated_database import GROUP, MOUNT_POINT, SETTLE_TIMEOUT_S, Database
 
+REPLICA_GROUP: Final = f"{GROUP} Replicas"
 LOG_PATTERNS: Final = ("*.log", "*.err", "*.cnf")
 
 
@@ -90,6 +91,10 @@ class Subject(Database):
         """Return the processes of a node's database server."""
         raise NotImplementedError
 
+    def declare(self, owner: Node) -> None:
+        """Create the database's groups from their template, and leave the primary offline."""
+        raise NotImplementedError
+
     def supervise(self) -> None:
         """Do what the operating system or an administrator's script would do during a fault. Called frequently."""
 
@@ -115,6 +120,27 @@ class Supervised(Subject):
         for node in self.lab.nodes:
             if node.up and node.service_exited:
                 node.start_service()
+
+    def settle(self) -> None:
+        """Wait until the cluster could lose its primary, without any command.
+
+        The failure counts are cleared only afterwards, because faults come faster here than their limits allow.
+        """
+        self.cluster.wait_all_up()
+        eventually(self.is_protected, "the replicas are in sync", timeout_s=self.recovery_limit_s)
+        for group in (GROUP, REPLICA_GROUP):
+            self.command("group", group, "/clearfailures")
+
+    def is_protected(self) -> bool:
+        """Return whether all replicas follow, and the cluster has recorded the synchronous ones."""
+        raise NotImplementedError
+
+    def in_sync(self) -> set[str]:
+        """Return the nodes of the recorded synchronous set, if the primary is online."""
+        for primary in self.cluster.query("res", f"{GROUP} Primary", on=self.lab[1]) or ():
+            if primary["state"] == "Online":
+                return set(primary.get("in_step") or ())
+        return set()
 
     def save_logs(self, directory: Path) -> None:
         super().save_logs(directory)

@@ -15,7 +15,8 @@ from typing import Final
 
 from benchmarks.campaign import checks
 from benchmarks.campaign.checks import Row
-from benchmarks.campaign.faults import KINDS, ROLES, Scene, Trial
+from benchmarks.campaign.faults import KINDS, ROLES, Trial
+from benchmarks.campaign.scene import Scene
 from benchmarks.campaign.subject import Subject, new_lab
 from benchmarks.campaign.writers import Load, Writer
 from benchmarks.faults.trial import gaps

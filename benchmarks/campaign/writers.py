@@ -2,6 +2,7 @@
 
 Clients write through the floating address. On every node, two probes write to that node's own server, so that a primary
 which no client reaches is still observed. One commits. The other rolls back, which needs no replica's acknowledgement.
+A third writer there has a query timeout: it cancels a slow commit, and believes the answer, as drivers do.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from cluster_cli.lab.lab import NETWORK, Holder, Lab
 
 NUMBERS_PER_WRITER: Final = 10_000_000
 MACHINE_ADDRESS: Final = f"{NETWORK}.101"
+QUERY_TIMEOUT_S: Final = 0.25
 IMPATIENT_S: Final = 0.5
 PATIENT_S: Final = 30.0
 """The timeout of writers that outwait a failover, to catch a commit that is acknowledged late and then lost."""
@@ -81,7 +83,7 @@ class Writer:
 
     def _execute(self, statements: Sequence[str]) -> bool:
         try:
-            self._connection = self._connection or self.dialect.connect(self.machine(), self.address, self.timeout_s)
+            self._connection = self._connection or self._connect()
             for statement in statements:
                 self._connection.execute(statement)
         except OSError as error:
@@ -90,10 +92,41 @@ class Writer:
             return False
         return True
 
+    def _connect(self) -> Session:
+        return self.dialect.connect(self.machine(), self.address, self.timeout_s)
+
     def _disconnect(self) -> None:
         if self._connection is not None:
             self._connection.close()
         self._connection = None
+
+
+@dataclass(kw_only=True)
+class CancellingWriter(Writer):
+    """A writer that cancels each statement after QUERY_TIMEOUT_S, through a second connection."""
+
+    _cancellation: str = ""
+
+    def _execute(self, statements: Sequence[str]) -> bool:
+        timer = threading.Timer(QUERY_TIMEOUT_S, self._cancel)
+        timer.start()
+        try:
+            return super()._execute(statements)
+        finally:
+            timer.cancel()
+            timer.join()
+
+    def _connect(self) -> Session:
+        self._cancellation = ""
+        session = super()._connect()
+        self._cancellation = self.dialect.cancellation(session)
+        return session
+
+    def _cancel(self) -> None:
+        with contextlib.suppress(OSError):
+            if self._cancellation:
+                with contextlib.closing(super()._connect()) as session:
+                    session.execute(self._cancellation)
 
 
 class Load:
@@ -115,6 +148,7 @@ class Load:
             local = {"name": node.name, "machine": lambda node=node: node.holder, "address": node.address}
             local |= {"dialect": dialect, "is_probe": True}
             self.commit_probes.append(Writer(rate_hz=10, timeout_s=PATIENT_S, **local))
+            self.commit_probes.append(CancellingWriter(rate_hz=10, timeout_s=PATIENT_S, **local))
             self.rollback_probes.append(
                 Writer(rate_hz=20, timeout_s=IMPATIENT_S, commits=False, transaction=transactions.rolled_back, **local)
             )

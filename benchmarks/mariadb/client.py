@@ -64,6 +64,10 @@ class MariaDBDialect(Dialect):
     def log_in(self, connected: socket.socket, timeout_s: float) -> Session:
         return Connection(connected, timeout_s)
 
+    def cancellation(self, session: Session) -> str:
+        ((connection,),) = session.execute("select connection_id()")
+        return f"kill query {connection}"
+
     def is_writable(self, session: Session) -> bool:
         return session.execute("select @@read_only + 0") == [(0,)]
 

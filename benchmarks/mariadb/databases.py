@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from pathlib import Path
 from typing import Final
@@ -77,7 +76,7 @@ class MariaDB(Subject):
         eventually(self.replicates, "both replicas follow the primary", timeout_s=self.recovery_limit_s)
 
 
-class Managed(MariaDB, Supervised):
+class Managed(Supervised, MariaDB):
     """The template mariadb-ha with its default settings."""
 
     def __init__(self, lab: Lab, *, profile: str | None = None, volatile: bool = False, programs: str = "") -> None:
@@ -91,33 +90,19 @@ class Managed(MariaDB, Supervised):
     def create(self) -> None:
         """Form the cluster, and create the database and the clients' tables."""
         self.cluster.form(self._profile)
+        self.declare(self.lab[1])
+        self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:120")
+        as_root(self.lab[1], sql.SCHEMA)
+
+    def declare(self, owner: Node) -> None:
         values = (f"address={ADDRESS}/{PREFIX}", f"folder={DIRECTORY}")
-        self.command("group", GROUP, "/create", "/template:mariadb-ha", *values)
+        self.command("group", GROUP, "/create", f"/node:{owner.name}", "/template:mariadb-ha", *values)
         if self._programs:
             self.command("res", f"{GROUP} Replica", "/priv", f"ProgramFolder={self._programs}")
             self.command("group", f"{GROUP} Replicas", "/offline", "/wait:60")
             self.lab[1].cluster("group", f"{GROUP} Replicas", "/online", "/wait:0")  # They wait for the primary.
-        self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:120")
-        as_root(self.lab[1], sql.SCHEMA)
 
-    def settle(self) -> None:
-        """Clear the failure counts, and wait until the cluster could lose its primary."""
-        self.cluster.wait_all_up()
-        for group in dict.fromkeys(row["name"] for row in self.cluster.query("group", on=self.lab[1])):
-            self.command("group", group, "/clearfailures")
-        eventually(self._is_protected, "a replica is synchronous", timeout_s=self.recovery_limit_s)
-        self._discard_kept_data()
-
-    def _discard_kept_data(self) -> None:
-        """Do what status asks of the administrator after a clone."""
-        if not any(".kept-" in must(node, "ls", DIRECTORY) for node in self.lab.nodes):
-            return
-        sets = json.loads(self.lab[1].cluster("replica", "kept", GROUP, "-o", "json").stdout)
-        for label in {kept["label"] for kept in sets}:
-            completed = self.lab[1].cluster("replica", "discard", GROUP, label, "--force")
-            assert not completed.returncode, completed.stderr
-
-    def _is_protected(self) -> bool:
+    def is_protected(self) -> bool:
         """Return whether the servers replicate synchronously, and the cluster has recorded to which replica."""
         if not self.replicates() or AWAITS_CLONE in " ".join(self.primary.cluster("status").stdout.split()):
             return False
@@ -125,13 +110,7 @@ class Managed(MariaDB, Supervised):
         status = sql.semi_sync(primary)
         if status.get("master_status") != "ON" or status.get("master_clients") == "0":
             return False
-        for resource in self.cluster.query("res", on=primary) or ():
-            if resource["group"] != GROUP or resource["state"] != "Online":
-                continue
-            for details in self.cluster.query("res", resource["name"], on=primary) or ():
-                if {primary.name, synchronous.name} <= set(details.get("in_step") or ()):
-                    return True
-        return False
+        return {primary.name, synchronous.name} <= self.in_sync()
 
     def move(self, primary: Node) -> None:
         self.command("group", GROUP, f"/moveto:{self.roles()[self.target_role].name}", "/wait:60")
