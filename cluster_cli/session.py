@@ -198,6 +198,8 @@ class Session:
         except CommandRefused:
             return  # The change itself is refused for the same reason, in its own words.
         warnings = [each for each in found["impact"]["warnings"] if only in ("", each["code"])]
+        if any(each["risky"] and each["code"] == "data-lost" for each in warnings):
+            self.refuse_unconfirmed_risks()
         self.accept_risks(impact.risks({"warnings": warnings}))
         self._announce_waits(found["impact"]["warnings"])
 

@@ -131,7 +131,6 @@ def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
     session.require_level(4)
     name = common.single(session.call(api.node.status(node)))["name"]
     if not session.whatif:
-        session.refuse_unconfirmed_risks()
         session.assess([api.node.replace(name)], only="data-lost")
     session.change(api.node.replace(name))
     progress, reason = common.wait_for_outcome(session, "node evict", name, session.limit_s(EVICTION_S))
