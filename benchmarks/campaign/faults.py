@@ -22,7 +22,7 @@ from cluster_cli.lab.lab import Node, eventually, signal_all
 from tests.lab.replicated_database import GROUP
 
 ROLES: Final = ("primary", "synchronous", "other")
-ANY_ROLE: Final = ("primary", "synchronous", "primary", "other")
+ANY_ROLE: Final = ("primary", "synchronous", "other", "primary")
 REPLICAS: Final = ROLES[1:]
 HOLD_S: Final = (2.0, 5.0)
 STALLED_SYNC_MS: Final = 5_000
@@ -224,7 +224,7 @@ KINDS: Final = {
     "partition": Kind(partition, ANY_ROLE),
     "partial-partition": Kind(partial_partition),
     "one-way": Kind(one_way, ANY_ROLE),
-    "block-replication": Kind(block_replication, ("synchronous", "primary", "synchronous", "other")),
+    "block-replication": Kind(block_replication, ("synchronous", "primary", "other", "synchronous")),
     "stall-server": Kind(stall_server, ANY_ROLE),
     "stall-node": Kind(stall_node, ANY_ROLE),
     "stall-network": Kind(stall_network, tolerable=(), hold_s=(0.5, 5.0)),
