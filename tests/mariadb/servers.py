@@ -24,7 +24,9 @@ class Child:
     """The part of ``Process`` that a Server uses."""
 
     def __init__(self, words, user, environment=None):
-        self._process = subprocess.Popen(words, user=user, cwd="/", env={**os.environ, **(environment or {})})
+        self._process = subprocess.Popen(
+            words, user=user, group=user, cwd="/", env={**os.environ, **(environment or {})}
+        )
         self.pid = self._process.pid
         self.send_signal = self._process.send_signal
 
@@ -59,7 +61,7 @@ class Machine:
         self.warnings.pop(key, None)
 
     def run(self, words, user, limit_ms):
-        done = subprocess.run(words, user=user, cwd="/", capture_output=True, text=True, check=False)
+        done = subprocess.run(words, user=user, group=user, cwd="/", capture_output=True, text=True, check=False)
         return SimpleNamespace(status=done.returncode, output=done.stdout + done.stderr)
 
     def start_process(self, words, user, essential, environment=None):

@@ -32,6 +32,7 @@ CREATE DATABASE shop; CREATE TABLE shop.numbers (n BIGINT PRIMARY KEY);
 CREATE USER shop IDENTIFIED BY 'shop'; GRANT ALL ON *.* TO shop
 """
 """The client is privileged, so read_only alone does not stop it."""
+ANY_ENGINE = "SET enforce_storage_engine = NULL"
 CHECKSUM = "CHECKSUM TABLE shop.numbers"
 _FIRST_NUMBERS = itertools.count(1_000_000, 1_000_000)
 

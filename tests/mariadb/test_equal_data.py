@@ -8,7 +8,7 @@ import pymysql
 
 from clussvc.resources.types.mariadb.replication.watchdog import WAITING
 from clussvc.resources.types.mariadb.server.layout import Layout
-from tests.mariadb.support import FOLDER, NEEDS_MARIADB
+from tests.mariadb.support import ANY_ENGINE, FOLDER, NEEDS_MARIADB
 from tests.mariadb.test_operation import replica_group
 from tests.waiting import wait_until
 
@@ -79,7 +79,7 @@ def test_a_primary_that_cannot_commit_is_repaired_or_reported(database):
 def test_all_replicas_are_cloned_after_a_crash_although_strict_mode_blocks_commits(database):
     primary, *replicas = database.settle()
     database.command("replica", "durability", "DB", "--strict", "--force")
-    database.sql(primary, "CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
+    database.sql(primary, f"{ANY_ENGINE}; CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
     for node in replicas:
         database.wait_for_result(node, "SELECT COUNT(*) FROM shop.old", "0")
     with database.writing():
@@ -95,7 +95,7 @@ def test_all_replicas_are_cloned_after_a_crash_although_strict_mode_blocks_commi
 def test_the_replicas_are_cloned_if_a_primary_in_doubt_continues(database):
     primary, *replicas = database.settle()
     groups = [replica_group(database, node) for node in replicas]
-    database.sql(primary, "CREATE TABLE shop.ahead (n INT) ENGINE = MyISAM")
+    database.sql(primary, f"{ANY_ENGINE}; CREATE TABLE shop.ahead (n INT) ENGINE = MyISAM")
     for group in groups:
         database.command("group", "stop", group, "--timeout", "60")
     wait_until(lambda: database.state()["in_step"] == [primary.name], "the primary is alone")
@@ -117,7 +117,7 @@ def test_the_replicas_are_cloned_if_a_primary_in_doubt_continues(database):
 def test_a_replica_is_reported_if_it_lost_the_rows_of_a_converted_memory_table(database):
     primary, _, spare = database.settle()
     database.wait_for_text(": ok", "status")
-    database.sql(primary, "CREATE TABLE shop.cache ENGINE = MEMORY SELECT 1 AS n")
+    database.sql(primary, f"{ANY_ENGINE}; CREATE TABLE shop.cache ENGINE = MEMORY SELECT 1 AS n")
     database.wait_for_text("shop.cache", "status")
     database.command("resource", "restart", "DB Replica", "--node", spare.name, "--timeout", "60")
     database.sql(primary, "ALTER TABLE shop.cache ENGINE = InnoDB")

@@ -19,7 +19,7 @@ from clussvc.resources.types.mariadb.replication.drain import measure_backlog
 from clussvc.resources.types.mariadb.replication.watchdog import WAITING
 from clussvc.resources.types.mariadb.server.process import create_database
 from tests.mariadb.servers import Machine
-from tests.mariadb.support import NEEDS_MARIADB
+from tests.mariadb.support import ANY_ENGINE, NEEDS_MARIADB
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB
@@ -130,7 +130,7 @@ def test_a_statement_that_took_effect_without_being_logged_is_a_doubt(primary, s
 
 
 def test_a_myisam_table_is_a_doubt_only_after_a_crash(primary):
-    primary.sql("CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
+    primary.sql(ANY_ENGINE, "CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
     primary.server.shut_down()
     primary.server.process.wait(60_000)
     primary.start()
@@ -195,6 +195,7 @@ def test_an_ordinary_account_creates_triggers(primary):
 def test_tables_at_risk_are_named(primary):
     large = "SELECT seq AS n, REPEAT('x', 200) AS text FROM seq_1_to_8000"
     primary.sql(
+        ANY_ENGINE,
         "USE shop",
         *(f"CREATE TABLE `a-{name}` (n INT NOT NULL) ENGINE = {name}" for name in ("MEMORY", "Aria", "CSV")),
         "CREATE TABLE parts (n INT) ENGINE = MyISAM PARTITION BY HASH (n) PARTITIONS 2",
@@ -319,6 +320,7 @@ def test_the_start_of_another_server_keeps_the_temporary_tables(primary, empty):
     """A server crashes if the files of a temporary table vanish just after their creation."""
     ((directory,),) = primary.sql("SELECT @@tmpdir")
     with primary.connect() as connection:
+        connection.query(ANY_ENGINE)
         connection.query("CREATE TEMPORARY TABLE shop.scratch (n INT) ENGINE=Aria")
         files = set(Path(directory).glob("#sql*"))
         assert files

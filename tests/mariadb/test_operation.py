@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from cluster_cli.lab.lab import NETWORK, PREFIX
-from tests.mariadb.support import FOLDER, MOUNT_POINT, NEEDS_MARIADB, SMALL, Database
+from tests.mariadb.support import ANY_ENGINE, FOLDER, MOUNT_POINT, NEEDS_MARIADB, SMALL, Database
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB
@@ -162,7 +162,7 @@ def test_enabled_events_run_on_the_primary_only(database):
 
 def test_tables_that_are_not_transactional_cause_a_warning(database):
     primary, *_ = database.settle()
-    database.sql(primary, "CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
+    database.sql(primary, f"{ANY_ENGINE}; CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
     database.wait_for_text("such as shop.old", "status")
     database.sql(primary, "DROP TABLE shop.old")
 

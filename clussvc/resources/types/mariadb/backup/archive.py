@@ -41,6 +41,22 @@ def archived_part(repository: Repository, history: History) -> History:
     return shared
 
 
+def unarchived_logs(archived: History, session: Session, names: list[str]) -> list[str]:
+    """Return those of the server's binary logs that may have transactions which the archive lacks."""
+    for index in reversed(range(len(names))):
+        start = _position_before(session, names[index])
+        if start is None:
+            return names[index + 1 :] or names[-1:]
+        if archived.contains(start):
+            return names[index:]
+    return names
+
+
+def _position_before(session: Session, name: str) -> History | None:
+    text = session.value("SELECT BINLOG_GTID_POS(%s, %s)", name, binlog.FIRST_OFFSET)
+    return None if text is None else History.parse(text)
+
+
 def _other_database(repository: Repository) -> ClusterError:
     problem = f"{repository.directory} belongs to another database, or RESET MASTER has erased this one's history"
     return ClusterError("other-database", f"{problem}. Run 'cluster mariadb setup-backups' with another --stanza")
@@ -60,7 +76,7 @@ class Archiver:
             timeline = self._own_timeline()
             now_s = int(time.time())
             ends = self._committed_ends()
-            for name in self._files_to_read(timeline, list(ends)):
+            for name in unarchived_logs(History.parse(timeline.history), self._session, list(ends)):
                 timeline = self._skip_gap(timeline, name)
                 timeline = self._copy(timeline, name, ends[name])
             timeline = replace(timeline, archived_s=now_s)
@@ -98,24 +114,10 @@ class Archiver:
             ends[row["Log_name"]] = row["File_size"]
         return ends
 
-    def _files_to_read(self, timeline: Timeline, names: list[str]) -> list[str]:
-        archived = History.parse(timeline.history)
-        for index in reversed(range(len(names))):
-            start = self._position_before(names[index])
-            if start is None:
-                return names[index + 1 :] or names[-1:]
-            if archived.contains(start):
-                return names[index:]
-        return names
-
-    def _position_before(self, name: str) -> History | None:
-        text = self._session.value("SELECT BINLOG_GTID_POS(%s, %s)", name, binlog.FIRST_OFFSET)
-        return None if text is None else History.parse(text)
-
     def _skip_gap(self, timeline: Timeline, name: str) -> Timeline:
         """Raise the floor if transactions before this file were purged unarchived. A backup is then due."""
         archived = History.parse(timeline.history)
-        start = self._position_before(name)
+        start = _position_before(self._session, name)
         if start is None:
             raise ClusterError("archive-failed", f"the binary log {name} cannot be read. Run FLUSH BINARY LOGS")
         if archived.contains(start):

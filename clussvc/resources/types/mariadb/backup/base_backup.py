@@ -54,7 +54,6 @@ class BaseBackup:
         start_s = self._unused_second()
         label = _stamp(start_s) + actual_kind[0].upper()
         before = logged_history(self._session)
-        wanted = settings.wanted(self._layout)
         draft = repository.backup_directory(label + PARTIAL)
         for leftover in draft.parent.glob(f"*{PARTIAL}"):
             leftover.remove_tree(ignore_errors=True)
@@ -77,7 +76,7 @@ class BaseBackup:
                 segment=timeline.segments,
                 lineage=lineage.read(self._layout.data),
                 version=self._session.value("SELECT @@version"),
-                settings={name: wanted[name] for name in settings.FIXED_AT_CREATION if name in wanted},
+                settings=settings.fixed_at_creation(self._layout),
                 size_bytes=max(self._data_bytes(), stream.size_bytes),
                 stream=stream,
             )

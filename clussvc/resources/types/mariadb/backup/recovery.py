@@ -18,21 +18,22 @@ from clussvc.resources.types.mariadb.backup import binlog, scratch_server, table
 from clussvc.resources.types.mariadb.backup.base_backup import errors_in
 from clussvc.resources.types.mariadb.backup.client import Restored
 from clussvc.resources.types.mariadb.backup.files import read_record, read_stream, write_record
-from clussvc.resources.types.mariadb.backup.preparation import prepare_command
+from clussvc.resources.types.mariadb.backup.preparation import needed_plugins, prepare_command
 from clussvc.resources.types.mariadb.backup.records import Backup, Segment
 from clussvc.resources.types.mariadb.backup.recovery_plan import RecoveryPlan
 from clussvc.resources.types.mariadb.backup.repository import BACKUP_STREAM, Repository
 from clussvc.resources.types.mariadb.backup.scratch_server import RELAY_LOG
 from clussvc.resources.types.mariadb.integrity import lineage
-from clussvc.resources.types.mariadb.server import events
+from clussvc.resources.types.mariadb.server import engines, events, settings
 from clussvc.resources.types.mariadb.server.gtid import Gtid, History
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY
-from clussvc.resources.types.mariadb.server.session import Session, quoted_name
+from clussvc.resources.types.mariadb.server.session import Row, Session, quoted_name
 
 RESULT: Final = "restored.info"
 """Exists in the scratch directory while its data are complete."""
 _REPLAYED_EVENTS: Final = "SELECT db, name FROM mysql.event WHERE status = 'SLAVESIDE_DISABLED'"
+_PLUGINS: Final = "SELECT plugin_name AS name FROM information_schema.plugins WHERE plugin_status = 'ACTIVE'"
 
 
 class Recovery:
@@ -55,6 +56,7 @@ class Recovery:
         self._reached = History.parse(plan.chain[-1].history)
         self._last_commit_s = 0
         self._is_at_target = False
+        self._plugins: list[str] = []
 
     def run(self, *, resume: bool = False) -> Restored:
         """Recover to the target. With ``resume``, continue from an earlier result in the scratch directory."""
@@ -66,6 +68,7 @@ class Recovery:
         logs = self._write_relay_logs()
         self._progress("starting a server on the restored data")
         with scratch_server.running(self._layout, self._scratch) as session:
+            self._require_plugins(session)
             if logs:
                 self._replay(session, start, logs)
             prepared = len(session.query("XA RECOVER FORMAT = 'SQL'"))
@@ -112,10 +115,34 @@ class Recovery:
         self._require_space()
         self._require_version()
         for backup in self._plan.chain:
-            self._extract(backup, increment if backup.parent else self._data)
-            self._progress(f"preparing the backup {backup.label}")
-            self._call(*prepare_command(self._layout, self._data, increment if backup.parent else None))
+            directory = increment if backup.parent else self._data
+            self._extract(backup, directory)
+            self._plugins = needed_plugins(directory)
+            self._prepare(backup, increment if backup.parent else None)
             increment.remove_tree()
+
+    def _prepare(self, backup: Backup, increment: GuardedPath | None) -> None:
+        self._progress(f"preparing the backup {backup.label}")
+        is_encrypted = "file_key_management" in self._plugins
+        if is_encrypted and not settings.key_files(self._layout):
+            problem = f"the backup {backup.label} is from a server with encryption keys"
+            remedy = f"Add plugin_load_add=file_key_management and {settings.KEY_FILE} to Settings"
+            raise ClusterError("bad-property", f"{problem}. {remedy}")
+        try:
+            self._call(*prepare_command(self._layout, self._data, increment))
+        except ClusterError as error:
+            if not is_encrypted:
+                raise
+            remedy = f"Check that {settings.KEY_FILE} names a readable file with the keys from the time of the backup"
+            raise ClusterError(error.code, f"{error.message}. {remedy}") from error
+
+    def _require_plugins(self, session: Session) -> None:
+        """Fail if some tables may be unreadable. A server starts without their plugins, and reports nothing."""
+        active = {row["name"] for row in session.query(_PLUGINS)}
+        absent = [plugin for plugin in self._plugins if plugin not in active]
+        if absent:
+            problem = f"the backup {self._plan.chain[-1].label} needs the plugins {', '.join(absent)}"
+            raise ClusterError("bad-property", f"{problem}. Install them, and add them to Settings.plugin_load_add")
 
     def _require_space(self) -> None:
         needed = self._plan.needed_bytes
@@ -211,12 +238,18 @@ class Recovery:
             *(logs[0], binlog.FIRST_OFFSET),
         )
         session.query("START SLAVE SQL_THREAD")
+        is_lifted = False
         while True:
             status = session.row("SHOW SLAVE STATUS")
             if session.value("SELECT MASTER_GTID_WAIT(%s, 1)", goal) == 0:
                 break
             position = session.value("SELECT @@global.gtid_slave_pos")
-            if status["Slave_SQL_Running"] == "No" or status["Slave_SQL_Running_State"].startswith("Slave has read"):
+            if engines.is_refusal(status) and not is_lifted:
+                if status["Slave_SQL_Running"] == "No":
+                    is_lifted = True
+                    with engines.lifted(session):
+                        session.query("START SLAVE SQL_THREAD")
+            elif _has_stopped(status):
                 # The error's text is left out, because it can hold users' data.
                 problem = f"the archive cannot be replayed after {position} (MariaDB error {status['Last_SQL_Errno']})"
                 raise ClusterError("restore-failed", f"{problem}. Take a full backup, or choose an earlier target")
@@ -231,3 +264,8 @@ class Recovery:
         around = self._plan.segments[-2:] if self._is_at_target else self._plan.segments[-1:]
         enabled = {name for segment in around for name in segment.events}
         events.enable_exactly(session, {*events.enabled_events(session), *(replayed & enabled)})
+
+
+def _has_stopped(status: Row) -> bool:
+    state = status["Slave_SQL_Running_State"] or ""  # It is NULL while the thread exits.
+    return status["Slave_SQL_Running"] == "No" or state.startswith("Slave has read")

@@ -1,27 +1,28 @@
-"""Archives the binary log and takes scheduled backups while the local server is the primary."""
+"""Purges binary logs. While the local server is the primary, also archives them and takes scheduled backups."""
 
 from __future__ import annotations
 
 import contextlib
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc.linux.syscalls import boottime_s
 from clussvc.plugin.paths import GuardedPath
-from clussvc.plugin.types import ClusterError, PropertyInfo, Resource
+from clussvc.plugin.types import PropertyInfo, Resource
 from clussvc.replication.backup_schedule import LastBackups, due_times, schedule_problems
 from clussvc.replication.restore_tests.values import RECORD, Record
 from clussvc.resources.sdk.figures import publish
 from clussvc.resources.types.base import update_warning
 from clussvc.resources.types.mariadb.backup import options
 from clussvc.resources.types.mariadb.backup.client import BackupTool
+from clussvc.resources.types.mariadb.backup.log_retention import LogRetention
+from clussvc.resources.types.mariadb.backup.task import RETRY_S, Task
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.server.layout import Layout
 
 POLL_INTERVAL_S: Final = 1.0
-RETRY_S: Final = 10.0
 RETRY_MAX_S: Final = 3_600.0
 ARCHIVE_STALL_S: Final = 300
 OVERDUE_S: Final = 3_600
@@ -59,38 +60,6 @@ def stamp_file(layout: Layout) -> GuardedPath:
     return layout.folder / "backup-taken"
 
 
-class _Task:
-    """An action that runs in a thread, one run at a time, with growing pauses after failures."""
-
-    def __init__(self, pause_max_s: float) -> None:
-        self.is_running = False
-        self.error = ""
-        self.retry_s = 0.0
-        self._pause_s = RETRY_S
-        self._pause_max_s = pause_max_s
-
-    @property
-    def is_ready(self) -> bool:
-        return not self.is_running and time.monotonic() >= self.retry_s
-
-    def start(self, action: Callable[[], None]) -> None:
-        self.is_running = True
-        threading.Thread(target=self._run, args=(action,), name="mariadb backup tool", daemon=True).start()
-
-    def _run(self, action: Callable[[], None]) -> None:
-        try:
-            action()
-        except (ClusterError, OSError) as error:
-            self.error = error.message if isinstance(error, ClusterError) else str(error)
-            self.retry_s = time.monotonic() + self._pause_s
-            self._pause_s = min(2 * self._pause_s, self._pause_max_s)
-        else:
-            self.error = ""
-            self._pause_s = RETRY_S
-        finally:
-            self.is_running = False
-
-
 class _Duty:
     """The work of one term as the primary, with one set of properties."""
 
@@ -99,8 +68,8 @@ class _Duty:
         self._values = values
         self._tool = BackupTool.for_resource(resource, values)
         self._interval_s = options.Options.of(values).archive_interval_s
-        self._archiving = _Task(RETRY_S)
-        self._backing_up = _Task(RETRY_MAX_S)
+        self._archiving = Task(RETRY_S)
+        self._backing_up = Task(RETRY_MAX_S)
         self._summary: Mapping[str, Any] = {}
         self._due: dict[str, float] = {}
         self._since_s = time.time()
@@ -169,13 +138,14 @@ _WARNINGS: Final = ("archive", "backup", "backup-overdue")
 
 
 class Scheduler:
-    """The thread that supervises both for one run of the resource. It never touches the repository itself."""
+    """The thread that supervises all that for one run of the resource. It never touches the repository itself."""
 
     def __init__(self, resource: Resource, local: LocalReplica) -> None:
         self._resource = resource
         self._local = local
         self._duty: _Duty | None = None
         self._term: object = None
+        self._retention = LogRetention(resource)
         self.reload()
         threading.Thread(target=self._run, name="mariadb backups", daemon=True).start()
 
@@ -193,6 +163,8 @@ class Scheduler:
     def _poll(self) -> None:
         source = self._local.source
         values = self._values
+        if not self._local.is_restarting:
+            self._retention.poll(self._local.server, values)
         if source is None or not options.is_configured(values):
             if self._duty is not None:
                 self._duty = None

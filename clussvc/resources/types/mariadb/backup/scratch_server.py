@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import contextlib
-import re
 import subprocess
 import time
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import Final
 
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.backup.base_backup import errors_in
-from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server import engines, settings
 from clussvc.resources.types.mariadb.server.accounts import admin_statements
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import ADMIN, Session, SqlError
@@ -20,12 +20,14 @@ from clussvc.resources.types.mariadb.server.session import ADMIN, Session, SqlEr
 RELAY_LOG: Final = "replay"
 SOCKET: Final = "scratch.sock"
 READER: Final = "clussvc_restore_test"
-_INHERITED: Final = re.compile(
-    r"(loose_)?(plugin_|file_key_management|hashicorp_|aws_key_|innodb_encrypt|aria_encrypt|aria_block_size|ft_"
-    r"|innodb_ft_|innodb_compression|innodb_default_|innodb_strict_mode|innodb_file_per_table|innodb_undo_tablespaces"
-    r"|character_set_|collation_|default_time_zone|old_mode|log_bin_trust_)"
+INHERITED: Final = (
+    *("plugin_", "provider_", "file_key_management", "innodb_encrypt", "aria_encrypt", "encrypt_tmp_"),
+    *("innodb_compression", "innodb_default_", "innodb_strict_mode", "innodb_file_per_table"),
+    *("innodb_undo_tablespaces", "innodb_checksum_algorithm", "ft_", "innodb_ft_", "max_heap_table_size"),
+    *("character_set_", "collation_", "default_time_zone", "old_mode", "mysql56_temporal_format", "log_bin_trust_"),
+    engines.OPTION,
 )
-"""The settings that decide how data are stored. Others could take the live server's memory, ports or log files."""
+"""Prefixes of the settings that decide how data are stored. Others could take the live server's memory or ports."""
 _OWN: Final = {
     "skip_networking": 1,
     "skip_slave_start": 1,
@@ -67,7 +69,8 @@ def connect_reader(layout: Layout, scratch: GuardedPath, admin: Session) -> Sess
 
 def configure(layout: Layout, scratch: GuardedPath, fixed: Mapping[str, str]) -> None:
     """Write the option file, and the statements that admit the cluster with its present password."""
-    inherited = {name: value for name, value in settings.wanted(layout).items() if _INHERITED.match(name)}
+    wanted = settings.wanted(replace(layout, folder=scratch))
+    inherited = {name: value for name, value in wanted.items() if name.removeprefix("loose_").startswith(INHERITED)}
     paths = {"datadir": scratch / "data", "tmpdir": scratch, "init_file": scratch / "start.sql"}
     lines = [settings.option_line(name, value) for name, value in {**inherited, **fixed, **_OWN, **paths}.items()]
     (scratch / "my.cnf").write_text("\n".join(["[mariadbd]", *lines, ""]))

@@ -26,7 +26,13 @@ import pymysql.cursors  # noqa: F401
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.backup import examination, scratch_server
-from clussvc.resources.types.mariadb.backup.archive import Archiver, archived_part, locked, logged_history
+from clussvc.resources.types.mariadb.backup.archive import (
+    Archiver,
+    archived_part,
+    locked,
+    logged_history,
+    unarchived_logs,
+)
 from clussvc.resources.types.mariadb.backup.base_backup import BaseBackup
 from clussvc.resources.types.mariadb.backup.client import ANSWER, PROGRESS, REQUEST_VARIABLE
 from clussvc.resources.types.mariadb.backup.options import Options
@@ -101,6 +107,12 @@ class Actions:
             self._require_primary()
         timeline = Archiver(self._repository, self._layout, self._session).run()
         return _summary(self._own_backups(), timeline)
+
+    def archived_logs(self) -> list[str]:
+        """Return the binary logs of the local server, primary or replica, whose transactions are all archived."""
+        archived = archived_part(self._repository, logged_history(self._session))
+        names = [row["Log_name"] for row in self._session.query("SHOW BINARY LOGS")]
+        return names[: -len(unarchived_logs(archived, self._session, names))]
 
     def _own_backups(self) -> list[Backup]:
         """Leave out the backups from before a crash that left the data in doubt, so that a new one is due."""

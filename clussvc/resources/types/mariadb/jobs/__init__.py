@@ -15,7 +15,7 @@ from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.jobs import ClusterError, Job, job
 from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.integrity.tables import adoption_warnings
-from clussvc.resources.types.mariadb.server import existing, programs
+from clussvc.resources.types.mariadb.server import existing, programs, settings
 from clussvc.resources.types.mariadb.server.layout import Layout, size_of, sync_path
 
 ORIGIN: Final = "adopted-from"
@@ -87,7 +87,7 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
         options.setdefault("character_set_server", default[1])
     series = re.search(r"Ver (\d+\.\d+)", built_in)
     problems = [*existing.problems(source, options, series[1] if series else ""), *_location_problems(source, layout)]
-    settings, warnings = existing.import_options(options)
+    imported, warnings = existing.import_options(options)
     warnings += adoption_warnings(source)
     if options.get("port", "3306") != str(layout.port):
         warnings.append(f"The port will change from {options.get('port', 3306)} to {layout.port}. --port sets it.")
@@ -98,7 +98,7 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
         "problems": problems,
         "warnings": warnings,
         "tables": adoption_warnings(source, list_names),  # Short enough for the state of the operation.
-        "values": {**values, "Settings": settings},
+        "values": {**values, "Settings": imported},
         "running": is_running,
         "size": size_of(source),
         "target": str(layout.data),
@@ -136,6 +136,7 @@ def check_node(job: Job, values: Mapping[str, Any], size: int, has_port: bool) -
     """Check that this node can run the database. ``has_port`` means that the server to be adopted runs here."""
     layout = Layout.of(values)
     problems = programs.installation_problems(layout) + ([] if has_port else programs.port_problems(layout))
+    problems += settings.host_problems(layout)
     if any(layout.data.glob("*")) or (layout.folder / MOVING).exists():
         problems.append(f"{layout.folder} holds data. Move them away, or give --folder with a new directory")
     free = _mount_of(layout.folder).free_bytes()

@@ -59,7 +59,7 @@ def check_target(job: Job, target: Mapping[str, Any], source: Mapping[str, Any],
     plan = tool_for(job, source).call("plan", target=target, is_growing=is_growing)
     theirs = plan.pop("settings")
     for name in settings.FIXED_AT_CREATION:
-        if theirs.get(name) != settings.wanted(layout).get(name):
+        if theirs.get(name) != settings.fixed_at_creation(layout).get(name):
             problem = f"the backup {plan['backup']} needs {name}={theirs.get(name, 'the default')}"
             raise ClusterError("bad-property", f"{problem}. Restore it in an empty group with that in its Settings")
     directory = next(path for path in (layout.folder, *layout.folder.parents) if path.exists())

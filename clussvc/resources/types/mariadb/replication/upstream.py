@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
 import time
 from collections import deque
@@ -13,7 +14,7 @@ from clussvc.plugin import masking
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.replication.interruption import interrupt
 from clussvc.resources.types.mariadb.replication.progress import Progress
-from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server import engines, settings
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.process import Server
 from clussvc.resources.types.mariadb.server.relay_log import find_backlog
@@ -50,6 +51,7 @@ class Upstream:
         self._server, self._sql = server, server.control
         self._source: Source | None = None
         self._retry_at_s = 0.0
+        self._needs_other_engine = False
         self._rolled_back_at: deque[History] = deque(maxlen=ROLLBACKS_MAX)
         backlog = find_backlog(server.layout.data, server.history(self._sql))
         self._received = backlog.end if backlog else History()
@@ -183,6 +185,7 @@ class Upstream:
     def _status(self) -> Row:
         status = self._sql.row("SHOW SLAVE STATUS")
         self._received = (self._received | History.parse(status.get("Gtid_IO_Pos") or "")).position
+        self._needs_other_engine = engines.is_refusal(status)
         return status
 
     def _may_retry(self) -> bool:
@@ -235,7 +238,8 @@ class Upstream:
         """Start replication threads. They inherit the default that keeps privileged users from writing."""
         self._sql.query("SET GLOBAL TRANSACTION READ WRITE")
         try:
-            self._sql.query(f"START SLAVE {thread}")
+            with engines.lifted(self._sql) if self._needs_other_engine else contextlib.nullcontext():
+                self._sql.query(f"START SLAVE {thread}")
         finally:
             self._sql.query("SET GLOBAL TRANSACTION READ ONLY")
 

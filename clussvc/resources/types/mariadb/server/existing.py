@@ -11,6 +11,7 @@ from clussvc.resources.types.mariadb.server import settings
 
 _SILENTLY_DROPPED: Final = ("basedir", "datadir", "socket", "pid_file", "user", "port", "server_id", "log_error")
 _LOCATIONS: Final = ("innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path")
+_KEY_OPTIONS: Final = (settings.KEY_FILE, settings.KEY_PASSPHRASE)
 _SECRET: Final = re.compile("(password|token|secret)$|filekey$")
 
 
@@ -33,13 +34,28 @@ def import_options(options: Mapping[str, str]) -> tuple[list[str], list[str]]:
             continue
         if name == "bind_address":
             warnings.append(f"The server will listen at all addresses, and not only at {value}.")
-        elif _SECRET.search(name):
+        elif _is_secret(name, value):
             warnings.append(f"The option {name} is left out, because Settings are not secret.")
         elif reason := settings.refusal(name, value):
             warnings.append(f"The option {name} is left out, because {reason}.")
         else:
             kept.append(f"{name}={value}")
     return kept, warnings
+
+
+def _is_secret(name: str, value: str) -> bool:
+    return bool(_SECRET.search(name)) and not value.startswith("FILE:")
+
+
+def _storage_problems(data: GuardedPath, options: Mapping[str, str]) -> Iterator[str]:
+    """Yield the options that the data need, but that cannot become Settings."""
+    for name, value in options.items():
+        if reason := settings.copy_obstacle(name, value):
+            yield f"the option {name} is not supported, because {reason}. Load a dump into a new database instead"
+        elif name.endswith(settings.KEY_PASSPHRASE) and _is_secret(name, value):
+            yield f"{name} is a passphrase, but Settings are not secret. Move it to a file, and write FILE:PATH"
+        elif name.endswith(_KEY_OPTIONS) and (data / value.removeprefix("FILE:")).is_relative_to(data):
+            yield f"{name} names a file in {data}. Move it elsewhere, and copy it to every node"
 
 
 def problems(data: GuardedPath, options: Mapping[str, str], installed: str) -> Iterator[str]:
@@ -56,6 +72,7 @@ def problems(data: GuardedPath, options: Mapping[str, str], installed: str) -> I
             "the server replicates from another one, but multi-primary set-ups are not supported. Adopt the primary, or"
             " run STOP SLAVE and RESET SLAVE ALL"
         )
+    yield from _storage_problems(data, options)
     for name in _LOCATIONS:
         if (data / options.get(name, ".")).resolve() != data.resolve():
             yield f"{name} is outside {data}. Move those files into the data directory, and remove the option"

@@ -12,7 +12,7 @@ from typing import Final
 
 from clussvc.plugin import masking
 from clussvc.plugin.types import ClusterError, Resource
-from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server import engines, settings
 from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
@@ -42,8 +42,7 @@ def create_database(resource: Resource, layout: Layout) -> None:
     """Create an empty database. An interruption leaves no data directory."""
     layout.incoming.remove_tree(ignore_errors=True)
     layout.make_directory(layout.incoming)
-    wanted = settings.wanted(layout)
-    options = [f"--{name}={wanted[name]}" for name in settings.FIXED_AT_CREATION if name in wanted]
+    options = [f"--{name}={value}" for name, value in settings.fixed_at_creation(layout).items()]
     words = [layout.program("mariadb-install-db"), "--no-defaults", f"--datadir={layout.incoming}", *options]
     words += ["--skip-test-db", "--skip-name-resolve", f"--auth-root-socket-user={layout.user}"]
     words.append(f"--tmpdir={layout.run}")  # In /tmp, it would delete the temporary tables of other servers.
@@ -51,6 +50,7 @@ def create_database(resource: Resource, layout: Layout) -> None:
     if done.status:
         output = masking.head(done.output, 600)
         raise ClusterError("no-data", f"no database could be created in {layout.folder}: {output}")
+    engines.mark_new(layout, layout.incoming)
     layout.incoming.rename(layout.data)
     sync_path(layout.folder)
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError, Trial
+from clussvc.resources.types.mariadb.server import engines
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import Session, SqlError
 
@@ -32,11 +33,11 @@ FIXED: Final[Mapping[str, int | str]] = {
     "relay_log_recovery": 0,
     "sync_relay_log": 1,
     "rpl_semi_sync_slave_kill_conn_timeout": 1,
+    "binlog_expire_logs_seconds": 0,  # The server would also delete logs that are not archived.
 }
 DEFAULTS: Final[Mapping[str, str]] = {
     "character_set_server": "utf8mb4",
     "skip_name_resolve": "ON",
-    "binlog_expire_logs_seconds": "604800",
     "max_binlog_size": "128M",
     # Every start reads the whole relay log, including what the current file has of applied transactions.
     "max_relay_log_size": "8M",
@@ -44,11 +45,17 @@ DEFAULTS: Final[Mapping[str, str]] = {
     "max_connect_errors": "4294967295",
     # In row format, triggers and functions cannot make the replicas differ, so they need not require SUPER.
     "log_bin_trust_function_creators": "ON",
-    # From 11.4 on, binary logs would otherwise never expire on a server without replicas of its own.
+    # From 11.4 on, binary logs could otherwise not be purged on a server without replicas of its own.
     "loose_slave_connections_needed_for_purge": "0",
 }
 """Settings may override these."""
 FIXED_AT_CREATION: Final = ("innodb_page_size", "innodb_data_file_path", "lower_case_table_names")
+LOG_RETENTION_S: Final = 604_800
+_RETENTION_UNITS_S: Final = {"binlog_expire_logs_seconds": 1, "expire_logs_days": 86_400}
+"""The cluster applies these settings in place of the server."""
+ARIA_BLOCK_BYTES: Final = 8_192
+KEY_FILE: Final = "file_key_management_filename"
+KEY_PASSPHRASE: Final = "file_key_management_filekey"  # noqa: S105 -- the name of an option
 
 _REFUSED: Final[Mapping[str, str]] = {
     " ".join([*GUARDED, "sync_relay_log"]): "a failover could lose commits with another value",
@@ -77,10 +84,12 @@ _UNSAFE_VALUES: Final[Mapping[str, str]] = {
     "innodb": "off|false|0",
     "debug_no_sync": "on|true|1",
 }
+_KEY_SERVICES: Final = re.compile("hashicorp_key|aws_key")
 _NAME: Final = re.compile(r"[a-z][a-z0-9_.]*")
 _MODIFIERS: Final = re.compile(r"^((loose|maximum|autoset|enable|disable|skip)_)+")
 _SIZE: Final = re.compile(r"(\d+)([kmgt]?)(?:(?<=[kmgt])i?b)?", re.IGNORECASE)
 """A size. In its option file, the server reads 96MB as 96M."""
+_DECIMAL: Final = re.compile(r"(?:\d*\.)?\d+")
 _NEEDS_RESTART: Final = (1193, 1198, 1210, 1229, 1238, 1290)
 """Errors of SET GLOBAL for a valid option: it is no variable, is read-only, or cannot take this value while running."""
 
@@ -105,12 +114,26 @@ def refusal(name: str, value: str) -> str:
     bare = _MODIFIERS.sub("", name)
     if bare.startswith("wsrep"):
         return "Galera is not supported"
+    if reason := copy_obstacle(name, value):
+        return reason
     for names, reason in _REFUSED.items():
         if any(_MODIFIERS.sub("", refused).startswith(bare) for refused in names.split()):
             return reason
     effective = "off" if re.search("(^|_)(skip|disable)_", name) else value.lower()
     if any(known.startswith(bare) and re.fullmatch(unsafe, effective) for known, unsafe in _UNSAFE_VALUES.items()):
         return "a crash could lose or damage committed data"
+    return ""
+
+
+def copy_obstacle(name: str, value: str) -> str:
+    """Return why data that are stored with this setting could be neither cloned nor backed up, or ""."""
+    bare = _MODIFIERS.sub("", name)
+    if _KEY_SERVICES.search(value if bare.startswith("plugin_load") else bare):
+        return "clones and backups support only the keys of file_key_management"
+    if bare == "aria_block_size" and _number(value) != ARIA_BLOCK_BYTES:
+        return f"mariadb-backup reads only Aria blocks of {ARIA_BLOCK_BYTES} bytes"
+    if bare == "innodb_data_file_path" and "/" in value:
+        return "its files must be in the data directory itself, so that they can be cloned and kept together"
     return ""
 
 
@@ -123,6 +146,8 @@ def problems(settings: Iterable[str]) -> list[str]:
             sentences.append(f"Settings has {setting!r}; write NAME=VALUE on one line, such as max_connections=500")
         elif reason := refusal(name, value):
             sentences.append(f"Settings must not set {name}, because {reason}. Remove it")
+        elif name.removeprefix("loose_") in _RETENTION_UNITS_S and _number(value) is None:
+            sentences.append(f"Settings has {setting!r}; give a number, or 0 for no limit by age")
     return sentences
 
 
@@ -139,18 +164,53 @@ def host_problems(layout: Layout) -> list[str]:
     chosen = parse(layout.settings)
     absent = [path for path in chosen.get("tmpdir", "").split(":") if path and not GuardedPath(path).is_dir()]
     sentences = [f"Settings has tmpdir={path}, which is no directory; create it on every node" for path in absent]
+    for name, path in key_files(layout).items():
+        if not path.startswith("/") or GuardedPath(path).is_relative_to(layout.data):
+            sentences.append(f"{name} names {path}, which no clone would get; give an absolute path outside the data")
+        elif not GuardedPath(path).is_file():
+            sentences.append(f"{name} names {path}, which does not exist; put the same file there on every node")
     pool = _SIZE.fullmatch(chosen.get("innodb_buffer_pool_size", ""))
     if pool and _bytes(pool) > os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"):
         sentences.append(f"Settings has innodb_buffer_pool_size={pool[0]}, which exceeds the node's memory; lower it")
     return sentences
 
 
+def plain(layout: Layout) -> dict[str, str]:
+    """Return the administrator's settings by their names without the prefix loose."""
+    return {name.removeprefix("loose_"): value for name, value in parse(layout.settings).items()}
+
+
+def fixed_at_creation(layout: Layout) -> dict[str, str]:
+    """Return the settings without which no server can use the data."""
+    return {name: value for name, value in plain(layout).items() if name in FIXED_AT_CREATION}
+
+
+def key_files(layout: Layout) -> dict[str, str]:
+    """Return the paths of the files with encryption keys and their passphrase, by the name of the setting."""
+    chosen = plain(layout)
+    files = {KEY_FILE: chosen[KEY_FILE]} if chosen.get(KEY_FILE) else {}
+    if chosen.get(KEY_PASSPHRASE, "").startswith("FILE:"):
+        files[KEY_PASSPHRASE] = chosen[KEY_PASSPHRASE].removeprefix("FILE:")
+    return files
+
+
+def log_retention_s(layout: Layout) -> float:
+    """Return the age at which a binary log expires; 0 for never."""
+    chosen = plain(layout)
+    for name, unit_s in _RETENTION_UNITS_S.items():
+        if name in chosen:
+            return (_number(chosen[name]) or 0) * unit_s
+    return LOG_RETENTION_S
+
+
 def wanted(layout: Layout) -> dict[str, str]:
-    """Return the defaults with the administrator's settings."""
-    chosen = parse(layout.settings)
-    defaults = dict(DEFAULTS)
-    if "expire_logs_days" in chosen:
-        del defaults["binlog_expire_logs_seconds"]
+    """Return the defaults with the administrator's settings for the server."""
+    given = parse(layout.settings)
+    chosen = {name: value for name, value in given.items() if name.removeprefix("loose_") not in _RETENTION_UNITS_S}
+    defaults = {**DEFAULTS, **engines.default_options(layout.data)}
+    if chosen.get(engines.OPTION) in ("", "none"):  # The server has no such value.
+        del chosen[engines.OPTION]
+        defaults.pop(engines.OPTION, None)
     if "slave_connections_needed_for_purge" in chosen:
         del defaults["loose_slave_connections_needed_for_purge"]
     if "collation_server" in chosen:
@@ -208,6 +268,8 @@ def apply_changes(session: Session, old: Mapping[str, str], new: Mapping[str, st
         try:
             if name in new:
                 session.query(f"SET GLOBAL {variable} = %s", _sql_value(session, variable, new[name]))
+            elif variable == engines.OPTION:  # Its DEFAULT is the value with which the server has started.
+                session.query(f"SET GLOBAL {variable} = NULL")
             else:
                 session.query(f"SET GLOBAL {variable} = DEFAULT")
         except SqlError as error:
@@ -221,12 +283,18 @@ def _sql_value(session: Session, name: str, text: str) -> int | float | str:
     kind = session.value("SELECT variable_type FROM information_schema.system_variables WHERE variable_name = %s", name)
     if kind == "BOOLEAN":
         return int(is_on(text))
-    if kind == "DOUBLE" and re.fullmatch(r"(?:\d*\.)?\d+", text):
+    if kind == "DOUBLE" and _DECIMAL.fullmatch(text):
         return float(text)
     size = _SIZE.fullmatch(text)
     if size is None or kind == "VARCHAR":
         return text
     return _bytes(size)
+
+
+def _number(text: str) -> float | None:
+    if size := _SIZE.fullmatch(text):
+        return _bytes(size)
+    return float(text) if _DECIMAL.fullmatch(text) else None
 
 
 def _bytes(size: re.Match[str]) -> int:
