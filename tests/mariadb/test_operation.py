@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from clussvc.resources.types.mariadb.replication.cloner import UNSTARTED
 from cluster_cli.lab.lab import NETWORK, PREFIX
 from tests.mariadb.support import ANY_ENGINE, FOLDER, MOUNT_POINT, NEEDS_MARIADB, SMALL, Database
 from tests.waiting import wait_until
@@ -62,10 +63,11 @@ def test_a_replica_is_set_back(database):
 def test_errant_transactions_are_kept_aside(database):
     _, acknowledger, _ = database.settle()
     database.sql(acknowledger, f"{WRITABLE}; CREATE DATABASE errant")
-    wait_until(lambda: database.kept(acknowledger), "the data are set aside")
+    wait_until(lambda: database.kept(acknowledger), "the transactions are kept")
     database.settle()
     (kept,) = database.kept(acknowledger)
-    assert "errant" in acknowledger.run("ls", f"{FOLDER}/{kept}").stdout
+    assert kept.startswith("data.kept-transactions-")
+    assert "CREATE DATABASE errant" in acknowledger.run("sh", "-c", f"mariadb-binlog {FOLDER}/{kept}/*").stdout
     assert "" == database.sql(acknowledger, "SHOW DATABASES LIKE 'errant'")
     database.remove_kept(acknowledger)
 
@@ -76,6 +78,17 @@ def test_an_errant_transaction_under_load_does_not_replace_one_of_the_primary(da
         database.sql(spare, f"{WRITABLE}; INSERT INTO shop.numbers VALUES (77)")
         wait_until(lambda: database.kept(spare), "the data are set aside", limit_s=60)
     database.remove_kept(spare)
+
+
+def test_a_clone_that_does_not_start_is_replaced(database):
+    *_, spare = database.settle()
+    group = replica_group(database, spare)
+    database.command("group", "stop", group, "--timeout", "60")
+    assert not spare.run("sh", "-c", f"cd {FOLDER}/data && touch {UNSTARTED} && echo damaged >ibdata1").returncode
+    database.command("group", "start", group, "--timeout", "90")
+    database.settle()
+    assert "the clone did not start" in database.command("events", "--limit", "100")
+    assert [] == database.kept(spare)
 
 
 def test_a_replica_whose_binary_logs_were_purged_is_cloned(database):
@@ -91,7 +104,7 @@ def test_a_replica_whose_binary_logs_were_purged_is_cloned(database):
     database.remove_kept(spare)
 
 
-def test_a_broken_sql_thread_is_reported_and_its_node_is_not_promoted(database):
+def test_a_broken_sql_thread_is_reported_and_its_node_is_cloned_instead_of_promoted(database):
     primary, acknowledger, spare = database.settle()
     database.sql(acknowledger, f"{WRITABLE}; SET sql_log_bin = 0; INSERT INTO shop.numbers VALUES (5)")
     database.sql(primary, "INSERT INTO shop.numbers VALUES (5)")
@@ -99,9 +112,24 @@ def test_a_broken_sql_thread_is_reported_and_its_node_is_not_promoted(database):
     wait_until(lambda: spare.name in database.state()["in_step"], "the spare is in sync")
     assert primary.cluster("group", "move", "DB", acknowledger.name).returncode
 
-    database.sql(acknowledger, f"{WRITABLE}; SET sql_log_bin = 0; DELETE FROM shop.numbers WHERE n = 5")
+    database.wait_for_text("it cannot apply a transaction", "events")
     database.settle()
     database.wait_for_result(acknowledger, "SELECT n FROM shop.numbers WHERE n = 5", "5")
+    database.remove_kept(acknowledger)
+
+
+def test_the_replicas_recover_from_a_dump_of_all_databases(database):
+    database.move(database.settle()[1])  # The primary then has rows in mysql.gtid_slave_pos.
+    primary, *replicas = database.settle()
+    options = f"--no-defaults -S {FOLDER}/run/mariadb.sock"
+    dump = f"mariadb-dump {options} --all-databases --single-transaction >{FOLDER}/all.sql"
+    assert not primary.run("sh", "-c", dump).returncode
+    with subprocess.Popen(primary.enter("sh", "-c", f"mariadb {options} <{FOLDER}/all.sql")) as load:
+        assert 0 == load.wait(120)
+    with database.writing():
+        database.settle()
+    for node in replicas:
+        database.remove_kept(node)
 
 
 def test_settings_are_checked_and_applied_live(database):

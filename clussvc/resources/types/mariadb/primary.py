@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import ClassVar
@@ -54,6 +55,7 @@ class MariaDBPrimary(Leadership):
         layout.prepare()
         if promotion.forced or promotion.first:
             layout.forced_mark.touch()
+            layout.set_era(secrets.token_hex(8))
         else:
             layout.forced_mark.unlink(missing_ok=True)
         if promotion.first and not layout.has_data:

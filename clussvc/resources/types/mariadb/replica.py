@@ -357,14 +357,14 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
     def replication_position(self) -> str:
         """Return the GTID position of the applied transactions."""
         server = self._local.server
-        return str(server.history(server.probe).position)
+        return str(server.comparable_history(server.probe).position)
 
     def has_position(self, position: str) -> bool:
         """Compare the applied transactions, after a short wait for those that are arriving."""
         server, wanted = self._local.server, History.parse(position)
-        if not server.history(server.probe).contains(wanted):
+        if not server.comparable_history(server.probe).contains(wanted):
             server.probe.query("DO MASTER_GTID_WAIT(%s, 0.02)", position)
-        return server.history(server.probe).contains(wanted)
+        return server.comparable_history(server.probe).contains(wanted)
 
     def replication_problem(self) -> str:
         """Return why the replica does not replicate."""

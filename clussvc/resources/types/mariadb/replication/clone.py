@@ -9,18 +9,19 @@ import select
 import signal
 import stat
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from clussvc.plugin import masking
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
+from clussvc.plugin.replication import make_room
 from clussvc.plugin.types import ClusterError, Process, Resource
 from clussvc.resources.types.mariadb.backup.preparation import prepare_command
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.replication.unacknowledged import spare_connections
 from clussvc.resources.types.mariadb.server.gtid import History
-from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, size_of
+from clussvc.resources.types.mariadb.server.layout import Layout, size_of
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY, NO_LIMIT_MS, Server
 
 CHUNK_BYTES: Final = 1 << 20
@@ -43,6 +44,9 @@ class Donor:
 
     def serve(self, server: Server, channel: Channel, *, is_blocked: bool = False) -> None:
         """Answer a request for a clone. ``is_blocked`` is whether commits wait for a replica that is missing."""
+        if server.layout.reset_mark.exists():
+            channel.send({"error": "the primary's history was erased, and it is about to restart", "busy": True})
+            return
         if not self._lock.acquire(timeout=5):
             channel.send({"error": "the primary is being cloned by another node", "busy": True})
             return
@@ -101,11 +105,7 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
     layout.incoming.remove_tree(ignore_errors=True)
     channel.send({"request": "clone"})
     needed = int(_answer(channel)["bytes"])
-    free = layout.folder.free_bytes()
-    if free < needed + 2 * FREE_BYTES_MIN:
-        raise ClusterError(
-            "disk-full", f"a clone needs {needed >> 20} MiB, but {layout.folder} has {free >> 20} MiB; free some space"
-        )
+    report_deleted(resource, make_room(layout.data, needed))
     channel.send({})
     layout.make_directory(layout.incoming)
     try:
@@ -126,6 +126,12 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
     except BaseException:
         layout.incoming.remove_tree(ignore_errors=True)
         raise
+
+
+def report_deleted(resource: Resource, labels: Sequence[str]) -> None:
+    """Record that ``make_room`` has deleted these kept data."""
+    for label in labels:
+        resource.report_event(f"the kept data {label} were deleted to save space. They had no commit of their own")
 
 
 def _binlog_position(layout: Layout) -> tuple[str, int]:

@@ -24,14 +24,18 @@ CHECK_INTERVAL_S: Final = 0.5
 RETRY_S: Final = 0.02
 CONNECT_TIMEOUT_S: Final = 1.0
 REPORT_TIMEOUT_S: Final = 4.0
+BROKEN_AFTER_S: Final = 10.0
+"""A replica is cloned once it has failed at the same transaction for this long."""
 AWAITS_CLONE: Final = "it cannot take over until it has been cloned"
 DIVERGED: Final = "diverged"
 OUTDATED: Final = "outdated"
 UNCERTAIN: Final = "crashed"
+BROKEN: Final = "broken"
 REBUILD_CAUSES: Final = {
     UNCERTAIN: "its data may differ from those of the primary after a crash",
     DIVERGED: "it has transactions that the primary lacks, or is another database",
     OUTDATED: "the primary no longer has the binary logs that it needs",
+    BROKEN: "it cannot apply a transaction of the primary",
 }
 """By the label under which the data are kept."""
 
@@ -80,6 +84,8 @@ class Follower:
         self._checked: tuple[Primary, History] | None = None
         """The primary whose history contained this server's, and what this server had written itself by then."""
         self._is_awaited = True
+        self._stuck: tuple[History, float] | None = None
+        """The position at which the SQL thread has failed, and since when."""
         self._problem = ""
         self._error = ""
         """Why the last step has failed."""
@@ -192,7 +198,18 @@ class Follower:
             has_failed = bool(self.upstream.apply_error())
         if self._crash_check.doubt:
             self._replace_doubtful_data(can_replicate=not has_failed)
+        elif self._is_broken() and not is_in_sync(self._resource):
+            self._rebuild(BROKEN)
         return is_done or has_failed
+
+    def _is_broken(self) -> bool:
+        """Return whether restarts of the SQL thread do not help, as after a dump of the system tables was loaded."""
+        if not self.upstream.has_conflict():
+            return False
+        position = self._history().position
+        if self._stuck is None or self._stuck[0] != position:
+            self._stuck = position, time.monotonic()
+        return time.monotonic() - self._stuck[1] >= BROKEN_AFTER_S
 
     def _report_doubt(self) -> None:
         """Warn until the clone. A replica that acknowledges in the meantime is listed as in sync."""
@@ -230,6 +247,8 @@ class Follower:
         is_ancestor = bool(ends) and not layout.reset_mark.exists() and theirs.contains(ends)
         if not is_ancestor and not self._problem:
             self._resource.log_warning(f"this server has the GTIDs {ends}, and {leader.node} has {theirs}")
+        if is_ancestor and "era" in answer:
+            layout.set_era(answer["era"])
         return is_ancestor
 
     def _source(self, leader: Primary) -> Source:

@@ -5,13 +5,15 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum, auto
+from functools import partial
 from typing import Final, TypeVar
 
 from clussvc.plugin.paths import UnsafePathError
-from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
+from clussvc.plugin.replication import CommitRule, is_in_sync
 from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types import ClusterError, Resource, update_warning
 from clussvc.resources.types.mariadb.integrity import lineage
@@ -19,17 +21,17 @@ from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
 from clussvc.resources.types.mariadb.replication import clone
 from clussvc.resources.types.mariadb.replication.channel import Channel, Listener
+from clussvc.resources.types.mariadb.replication.cloner import Cloner
 from clussvc.resources.types.mariadb.replication.drain import Drain, measure_backlog, replay_error
 from clussvc.resources.types.mariadb.replication.follower import (
     REBUILD_CAUSES,
     UNCERTAIN,
     Follower,
     ask_primary,
-    connect,
 )
 from clussvc.resources.types.mariadb.replication.source import ReplicationSource
 from clussvc.resources.types.mariadb.server import demotion, reply_gate, settings
-from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
+from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
 from clussvc.resources.types.mariadb.server.upgrade import upgrade_if_needed
 
@@ -37,9 +39,9 @@ ELECTION_WAIT_S: Final = 3.0
 """How long a crashed primary waits for a successor before it recovers as if it were to be the primary again."""
 LEAVE_WAIT_S: Final = 5.0
 """How long a finished clone waits for the replica to leave the synchronous set."""
-CLONE_RETRY_S: Final = (2.0, 10.0, 60.0, 300.0)
 REBUILDS_MAX: Final = 3
-"""Automatic rebuilds in one run of the resource. Each keeps a set of data."""
+REBUILD_PERIOD_S: Final = 600.0
+"""At most REBUILDS_MAX automatic rebuilds happen in this time, because each loads the primary and may keep data."""
 _Result = TypeVar("_Result")
 
 
@@ -68,8 +70,8 @@ class LocalReplica:
         self._donor = clone.Donor(resource)
         self._drain = Drain()
         self._rule = CommitRule(count=1)
-        self._clone_failures = self._rebuilds = 0
-        self._clone_at_s = 0.0
+        self._cloner = Cloner(resource)
+        self._rebuilt_s: deque[float] = deque(maxlen=REBUILDS_MAX)
         self._old_term_has_ended = False
         self._stopping = threading.Event()
         self._listener = Listener(layout.peer_port, lambda: self.layout.secret, self._serve)
@@ -78,14 +80,18 @@ class LocalReplica:
 
     def start(self) -> None:
         """Get data if there are none, and start the server as a replica."""
-        self._wait_until(self._get_data)
-        self._resource.clear_warning("clone")
-        self.layout.incoming.remove_tree(ignore_errors=True)  # A crash may have interrupted a clone.
-        self._wait_until(self._has_space)
-        deadline_s = time.monotonic() + ELECTION_WAIT_S
-        recovery = self._wait_until(lambda: self._choose_recovery(deadline_s))
-        self._crash_check = CrashCheck(self.layout)
-        self._start_server(truncate=recovery is Recovery.TRUNCATE)
+        while True:
+            self._wait_until(self._get_data)
+            self.layout.incoming.remove_tree(ignore_errors=True)  # A crash may have interrupted a clone.
+            self._wait_until(self._has_space)
+            recovery = self._wait_until(partial(self._choose_recovery, time.monotonic() + ELECTION_WAIT_S))
+            self._crash_check = CrashCheck(self.layout)
+            try:
+                self._start_server(truncate=recovery is Recovery.TRUNCATE)
+                break
+            except ClusterError as error:
+                if error.code != "start-failed" or self.layout.has_data:
+                    raise
         self.follower.start()
         self.is_restarting = False
 
@@ -140,7 +146,7 @@ class LocalReplica:
         if not self._primary_address or is_in_sync(self._resource):
             self._resource.report_waiting(f"a primary to clone, because {layout.data} has no database")
         elif self._fetch():
-            self._install("incomplete")
+            self._cloner.install(layout, self._primary_address, "incomplete", "it had no complete database")
         return layout.has_data
 
     def _has_space(self) -> bool:
@@ -160,7 +166,9 @@ class LocalReplica:
             return Recovery.COMMIT
         if (address := self._primary_address) and not is_in_sync(self._resource):
             with contextlib.suppress(OSError):
-                return Recovery.COMMIT if ask_primary(self.layout, address)["forced"] else Recovery.TRUNCATE
+                primary, era = ask_primary(self.layout, address), self.layout.era
+                is_successor = not primary["forced"] and primary.get("era", era) == era
+                return Recovery.TRUNCATE if is_successor else Recovery.COMMIT
         # Right after the crash, the Raft log still names this node. Only a later election means that it was chosen.
         is_named = bool(self._resource.primary_address) and not self._primary_address
         self._old_term_has_ended |= not is_named
@@ -182,11 +190,15 @@ class LocalReplica:
             self._start_server(truncate=False)  # For example, the last transaction was not transactional.
             return
         if not server.runs:
-            raise ClusterError("start-failed", self._describe_exit())
+            problem = self._describe_exit()
+            if not self._stopping.is_set():
+                self._cloner.discard_if_unstarted(self.layout, problem)
+            raise ClusterError("start-failed", problem)
         server.settle()
         update_warning(resource, "durability:reply-gate", "" if server.gate.is_active else reply_gate.INACTIVE)
         self._crash_check.conclude(server, is_truncated=truncate)
         upgrade_if_needed(resource, server)
+        self._cloner.finish(self.layout)
         self._inspector = Inspector(resource, server, self._crash_check)
         self._inspector.start()
         self.layout.primary_mark.unlink(missing_ok=True)
@@ -207,52 +219,19 @@ class LocalReplica:
     # --- Rebuilding -----------------------------------------------------------------------------------------------
 
     def _fetch(self) -> bool:
-        """Try to clone the primary into ``incoming``, unless an attempt has failed a short while ago."""
-        resource = self._resource
-        if time.monotonic() < self._clone_at_s:
-            return False
-        try:
-            ask_primary(self.layout, self._primary_address)
-        except OSError as error:
-            self._clone_at_s = time.monotonic() + 0.3
-            self._note_clone(f"the primary at port {self.layout.peer_port} of {self._primary_address} ({error})")
-            return False
-        try:
-            with contextlib.closing(connect(self.layout, self._primary_address)) as channel:
-                clone.fetch(resource, self.layout, channel, lambda text: self._note_clone(f"a clone: {text}"))
-        except (OSError, ClusterError) as error:
-            if not (isinstance(error, ClusterError) and error.code == "busy"):
-                self._clone_at_s = time.monotonic() + CLONE_RETRY_S[min(self._clone_failures, len(CLONE_RETRY_S) - 1)]
-                self._clone_failures += 1
-                resource.raise_warning("clone", f"the primary could not be cloned, which is tried again: {error}")
-            return False
-        self._clone_failures = 0
-        resource.clear_warning("clone")
-        return True
+        return self._cloner.fetch(self.layout, self._primary_address, self._note_clone)
 
     def _note_clone(self, subject: str) -> None:
         if not self.is_cloning:
             self._resource.report_waiting(subject)
 
-    def _install(self, reason: str) -> None:
-        """Replace the data with the clone, and keep whatever was there."""
-        layout = self.layout
-        if layout.data.exists() and any(layout.data.iterdir()):
-            kept = set_aside(layout.data, new_label(layout.data, reason))
-            cause = REBUILD_CAUSES.get(reason, "it had no complete database")
-            if reason == UNCERTAIN:
-                cause = self._crash_check.doubt
-            self._resource.report_event(f"the replica was cloned, because {cause}. Its data are kept in {kept}")
-        layout.primary_mark.unlink(missing_ok=True)
-        layout.incoming.rename(layout.data)
-        sync_path(layout.folder)
-
     def _rebuild(self, reason: str) -> None:
         """Clone the primary while the server still runs, and then restart it with the new data."""
         resource, old = self._resource, self.follower
-        if self._rebuilds >= REBUILDS_MAX:
-            text = f"it was cloned {REBUILDS_MAX} times, and again {REBUILD_CAUSES[reason]}. Remove the cause"
-            resource.raise_warning("clone", f"{text}, and restart the resource")
+        if len(self._rebuilt_s) == REBUILDS_MAX and time.monotonic() < self._rebuilt_s[0] + REBUILD_PERIOD_S:
+            text = f"it was cloned {REBUILDS_MAX} times in {REBUILD_PERIOD_S / 60:g} minutes, and again"
+            remedy = "Remove the cause. The next clone follows after a pause, or after a restart of the resource"
+            resource.raise_warning("clone", f"{text} {REBUILD_CAUSES[reason]}. {remedy}")
             return
         self.is_cloning = True
         try:
@@ -263,7 +242,7 @@ class LocalReplica:
                 if old.is_primary or is_in_sync(resource) or self._stopping.is_set():
                     return
                 self.is_restarting = True
-            self._rebuilds += 1
+            self._rebuilt_s.append(time.monotonic())
             self._replace_server(old, reason)
         except (OSError, ClusterError) as error:
             if not self.is_restarting:
@@ -288,7 +267,8 @@ class LocalReplica:
         if self.server.process.wait(self._resource.pending_timeout_ms) is None:
             self.server.kill()
             self.server.process.wait(NO_LIMIT_MS)
-        self._install(reason)
+        cause = self._crash_check.doubt if reason == UNCERTAIN else REBUILD_CAUSES[reason]
+        self._cloner.install(self.layout, self._primary_address, reason, cause)
         self._crash_check = CrashCheck(self.layout)
         self._start_server(truncate=False)
         self.is_restarting = False
@@ -384,6 +364,7 @@ class LocalReplica:
         elif request["request"] == "history":
             history = self.server.history(self.server.probe)
             is_forced = self.layout.forced_mark.exists()
-            channel.send({"history": str(history), "forced": is_forced, "lineage": lineage.read(self.layout.data)})
+            origin = {"forced": is_forced, "era": self.layout.era, "lineage": lineage.read(self.layout.data)}
+            channel.send({"history": str(history), **origin})
         elif request["request"] == "clone":
             self._donor.serve(self.server, channel, is_blocked=source.lacks_acknowledger())

@@ -28,6 +28,8 @@ LAG_S_MAX: Final = 10
 ROLLBACKS_MAX: Final = 2
 """How often a transaction is rolled back to reconnect: once for a new primary, and once to acknowledge its commits."""
 NOT_CONNECTED: Final = "it is not connected to the primary"
+_PASSING: Final = (1021, 1114, 1205, 1213, 1317, 1927)
+"""Errors that a clone would not cure: a full disk, the locks of readers, and KILL."""
 _ACKS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_slave_status'"
 _PENDING_STOPS: Final = "SELECT id FROM information_schema.processlist WHERE user = %s AND info = 'STOP SLAVE'"
 _FILTERS: Final = ("Do_DB", "Ignore_DB", "Do_Table", "Ignore_Table", "Wild_Do_Table", "Wild_Ignore_Table")
@@ -111,6 +113,13 @@ class Upstream:
     def apply_error(self) -> str:
         """Query why the SQL thread has failed; "" if it has not."""
         return _apply_error(self._server.probe.row("SHOW SLAVE STATUS"))
+
+    def has_conflict(self) -> bool:
+        """Query whether the SQL thread has failed for a reason that lies in the replica's data."""
+        status = self._server.probe.row("SHOW SLAVE STATUS")
+        return (
+            bool(_apply_error(status)) and status["Last_SQL_Errno"] not in _PASSING and not self._server.layout.is_full
+        )
 
     def missing_backlog(self) -> str:
         """Query whether received transactions have disappeared, and say so."""

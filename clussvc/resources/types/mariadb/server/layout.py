@@ -19,6 +19,7 @@ DEFAULT_PORT: Final = 3306
 PEER_PORT_OFFSET: Final = 10_000
 FREE_BYTES_MIN: Final = 16 << 20
 """With less free space, a disk counts as full."""
+_ERA: Final = "era"
 
 
 def peer_port_of(values: Mapping[str, PropertyValue]) -> int:
@@ -93,6 +94,19 @@ class Layout:
     def forced_mark(self) -> GuardedPath:
         """Exists if the last promotion on this node was forced."""
         return self.folder / "was-forced"
+
+    @property
+    def era(self) -> str:
+        """A token that changes with each forced or first promotion, and that replicas take from their primary.
+
+        A primary with the same token as a former one has all commits that the former one has acknowledged.
+        """
+        path = self.folder / _ERA
+        return path.read_text(encoding="ascii", errors="replace") if path.exists() else ""
+
+    def set_era(self, token: str) -> None:
+        """Store the token of ``era``."""
+        self.write(self.folder / _ERA, token)
 
     @property
     def has_data(self) -> bool:

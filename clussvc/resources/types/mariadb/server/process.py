@@ -14,7 +14,7 @@ from clussvc.plugin import masking
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.server import engines, settings
 from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
-from clussvc.resources.types.mariadb.server.gtid import History
+from clussvc.resources.types.mariadb.server.gtid import Gtid, History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.reply_gate import ReplyGate
 from clussvc.resources.types.mariadb.server.session import ADMIN, Session, SqlError
@@ -24,6 +24,7 @@ CLONED_HISTORY: Final = "clussvc-history"
 """The file in a fresh clone that holds its history until the server has stored it."""
 NO_LIMIT_MS: Final = 7 * 24 * 3_600_000
 _HISTORY: Final = "SELECT @@global.gtid_binlog_state AS logged, @@global.gtid_slave_pos AS applied"
+_UNUSED_DOMAIN: Final = (1 << 32) - 1
 _FIRST_SERVER_ID: Final = 1 << 16
 """Lower ids are left to servers outside the cluster."""
 
@@ -151,6 +152,16 @@ class Server:
     def history(self, session: Session) -> History:
         """Return the transactions that the server has applied or written."""
         return History.parse(*session.row(_HISTORY).values())
+
+    def comparable_history(self, session: Session) -> History:
+        """Return the history, or a GTID that no other server has if the history does not describe the data.
+
+        Adopted or restored data may have none, and RESET MASTER erases it. They must not pass for empty or older ones.
+        """
+        history = self.history(session)
+        if history and not self.layout.reset_mark.exists():
+            return history
+        return History((Gtid(_UNUSED_DOMAIN, self.id, 1),))
 
     def logged(self, session: Session) -> History:
         """Return the history of the binary log alone."""

@@ -11,12 +11,12 @@ from clussvc.resources.types.mariadb.replication.local_replica import LocalRepli
 OWN, PEER = "192.0.2.1", "192.0.2.2"
 
 
-def choices(tmp_path, monkeypatch, *primary_addresses):
+def choices(tmp_path, monkeypatch, *primary_addresses, era="a"):
     monkeypatch.setattr(local_replica, "Listener", lambda *_: None)
     monkeypatch.setattr(local_replica, "is_in_sync", lambda _: False)
-    monkeypatch.setattr(local_replica, "ask_primary", lambda *_: {"forced": False})
+    monkeypatch.setattr(local_replica, "ask_primary", lambda *_: {"forced": False, "era": era})
     resource = SimpleNamespace(peer_addresses=[("NODE2", PEER)])
-    replica = LocalReplica(resource, SimpleNamespace(peer_port=0, primary_mark=tmp_path))
+    replica = LocalReplica(resource, SimpleNamespace(peer_port=0, primary_mark=tmp_path, era="a"))
     for address in primary_addresses:
         resource.primary_address = address
         yield replica._choose_recovery(deadline_s=math.inf)
@@ -24,6 +24,10 @@ def choices(tmp_path, monkeypatch, *primary_addresses):
 
 def test_a_restart_that_is_faster_than_the_failover_waits_for_the_successor(tmp_path, monkeypatch):
     assert [None, None, Recovery.TRUNCATE] == list(choices(tmp_path, monkeypatch, OWN, "", PEER))
+
+
+def test_nothing_is_dropped_after_a_forced_promotion_that_a_switchover_has_followed(tmp_path, monkeypatch):
+    assert [Recovery.COMMIT] == list(choices(tmp_path, monkeypatch, PEER, era="b"))
 
 
 def test_a_primary_that_is_elected_again_keeps_everything(tmp_path, monkeypatch):
