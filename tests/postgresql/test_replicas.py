@@ -10,7 +10,7 @@ from clussvc.resources.types.postgresql.replication.stall import STALLED_AFTER_S
 from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
-from tests.postgresql.support import await_result, fill_segments, roles, run, shared_directory, shell, sql
+from tests.postgresql.support import await_result, diverge, fill_segments, roles, run, shared_directory, shell, sql
 from tests.waiting import wait_until
 
 DATA, TABLESPACE, WAL, LOG = (f"{MOUNT_POINT}/{name}" for name in ("data", "space", "wal", "log/server.log"))
@@ -37,7 +37,7 @@ def assert_whole(database, node):
     assert shell(node, f"readlink {DATA}/pg_wal {DATA}/pg_tblspc/*").split() == [WAL, TABLESPACE]
     assert sql(node, "show cluster_name") == node.name
     assert shell(node, f"cat {DATA}/server.key; stat -c %U%a {DATA}/server.key").split() == [node.name, "postgres600"]
-    assert not shell(node, f"ls {MOUNT_POINT} | grep -e clussvc- -e ^data. -e node-files || true")
+    assert not shell(node, f"ls {MOUNT_POINT} | grep -e clussvc- -e ^data. -e node-files | grep -v rewound || true")
 
 
 def events(node):
@@ -60,12 +60,7 @@ def test_programs_of_another_major_version_are_refused(database):
 
 def test_a_rewind_keeps_the_files_of_the_node(database):
     primary, other, _ = roles(database)
-    sql(primary, "checkpoint")
-    shell(primary, "kill -STOP " + " ".join(sql(primary, "select pid from pg_stat_replication").split()))
-    sql(primary, "set synchronous_commit = local", "create table lost ()")
-    primary.crash()
-    assert database.primary is not primary
-    database.boot(primary)
+    diverge(database, "create table lost ()")
 
     assert_whole(database, primary)
     assert "are rewound" in events(other)
@@ -124,7 +119,9 @@ def test_a_rebuild_keeps_the_old_data_with_their_tablespaces(database):
 
     run(primary, "replica", "rebuild", "SQL", replica.name, "--force")
 
-    (kept,) = json.loads(run(primary, "replica", "kept", "SQL", "--output", "json"))
+    (kept,) = (
+        data for data in json.loads(run(primary, "replica", "kept", "SQL", "--output", "json")) if data["version"]
+    )
     assert kept["label"] in run(primary, "postgresql", "kept", "SQL")
     assert shell(replica, f"ls {kept['path']}/pg_tblspc/*/")
     run(primary, "replica", "discard", "SQL", kept["label"], "--force")

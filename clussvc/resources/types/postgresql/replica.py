@@ -56,12 +56,15 @@ from clussvc.resources.types.postgresql.replication.clone import CloneWorker
 from clussvc.resources.types.postgresql.replication.durability import DurabilityWorker
 from clussvc.resources.types.postgresql.replication.follower import Follower
 from clussvc.resources.types.postgresql.replication.promotion import parse_position, position_text
+from clussvc.resources.types.postgresql.replication.repair import prove_repair
 from clussvc.resources.types.postgresql.replication.slots import SlotWorker
 from clussvc.resources.types.postgresql.replication.standby_cluster import (
     StandbyClusterWorker,
     conversion_problem,
+    is_standby_cluster,
 )
 from clussvc.resources.types.postgresql.replication.takeover import connection_problem, measure_backlog
+from clussvc.resources.types.postgresql.replication.unused_database import is_unused
 from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer, Upstream
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import (
@@ -72,7 +75,9 @@ from clussvc.resources.types.postgresql.server.data_sets import finish_exchange
 from clussvc.resources.types.postgresql.server.health import check_server
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import (
+    RESOURCE,
     Origin,
+    inherit,
     is_discarded,
     origin_of,
     settle_origin,
@@ -287,7 +292,7 @@ class PostgreSQLReplica(RestoreTestable):
 
     @classmethod
     def kept_data(cls, values: Mapping[str, PropertyValue]) -> Sequence[KeptData]:
-        """Include what restores and upgrades have kept."""
+        """Include what repairs, restores and upgrades have kept."""
         return kept_sets.describe(ReplicaLayout.of(values))
 
     @classmethod
@@ -338,6 +343,7 @@ class PostgreSQLReplica(RestoreTestable):
         finish_exchange(layout)
         for worker in self._workers:
             worker.start()
+        self._take_possession()
         self._get_data()
         data.check(layout.data, layout.user)
         data.refuse_second_server(layout.data)
@@ -346,6 +352,9 @@ class PostgreSQLReplica(RestoreTestable):
         process.start()
         self.stop_during_start = "offline"
         self._follower = follower = Follower(self._local, process, self._cloner)
+        while not prove_repair(self._local, process):
+            self._get_data()
+            process.start()
         process.await_ready()
         if not process.settings.origin.is_own and self._upstream.is_listening():
             try:
@@ -456,6 +465,16 @@ class PostgreSQLReplica(RestoreTestable):
         names = [each.name for each in self.info.private if each.name not in ("Folder", "Port", "User")]
         if isinstance(properties, PropertyBag) and properties.take_latest(names):
             self._prepare()
+
+    def _take_possession(self) -> None:
+        """Have data compared before they replicate, if they are from another resource or from another history."""
+        layout, owner = self._layout, str(self.resource.id)
+        former = layout.read(RESOURCE)
+        is_managed = layout.has_data and origin_of(layout).is_own and not is_standby_cluster(self._local.values)
+        if is_managed and not is_unused(layout) and (former not in ("", owner) or self._upstream.has_reused_timeline()):
+            inherit(layout)
+        if former != owner:
+            layout.write(RESOURCE, owner, durable=True)
 
     def _get_data(self) -> None:
         """Take a base backup of the primary if there are no data, or if an administrator has discarded them."""

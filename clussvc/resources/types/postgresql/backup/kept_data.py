@@ -1,4 +1,4 @@
-"""The data sets that a restore prepares, and that restores and upgrades keep. ``LABEL.json`` describes a set."""
+"""The data sets that a restore prepares, and that repairs, restores and upgrades keep. ``LABEL.json`` describes one."""
 
 from __future__ import annotations
 
@@ -6,10 +6,12 @@ import contextlib
 import json
 import re
 from collections.abc import Mapping
+from functools import partial
 from typing import Any, Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.linux.guarded import GuardedPath
+from clussvc.replication.sdk import kept_data as shared
 from clussvc.replication.sdk.kept_data import KeptData, disk_usage_bytes
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.server import data_sets
@@ -18,12 +20,20 @@ from clussvc.resources.types.postgresql.server.data_directory import refuse_seco
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 
 STAGED: Final = "restore"
+DIVERGED: Final = "diverged"
+"""Begins the label of whole data that may have acknowledged commits which the primary lacks."""
+REPLACED: Final = "replaced"
+"""Begins the label of whole data that the cluster did not create, and could not repair."""
+REWOUND: Final = "rewound"
+"""Begins the label of the WAL that a rewind has discarded."""
+_REASONS: Final = ("before", DIVERGED, REPLACED, REWOUND)
 _OF_RECOVERY: Final = re.compile(r"recovery_target.*|restore_command|primary_conninfo")
 
 
 def kept_labels(layout: ReplicaLayout) -> list[str]:
-    """Return the labels of the sets that only an administrator removes."""
-    return [each for each in data_sets.labels(layout) if each == STAGED or each.startswith("before-")]
+    """Return the labels of the kept sets."""
+    prefixes = tuple(f"{reason}-" for reason in _REASONS)
+    return [label for label in data_sets.labels(layout) if label == STAGED or label.startswith(prefixes)]
 
 
 def _record_path(layout: ReplicaLayout, name: str) -> GuardedPath:
@@ -69,6 +79,11 @@ def describe(layout: ReplicaLayout) -> list[KeptData]:
         KeptData(label=label, path=str(data), size_bytes=size_bytes(data), version=version_of(data))
         for label, data in directories.items()
     ]
+
+
+def make_room(layout: ReplicaLayout, needed_bytes: int = 0) -> None:
+    """Delete the oldest expendable sets. Raises ClusterError(``disk-full``) if ``needed_bytes`` still would not fit."""
+    shared.make_room(layout.data, needed_bytes, kept=describe(layout), delete=partial(discard, layout))
 
 
 def set_aside(layout: ReplicaLayout, label: str) -> None:

@@ -26,8 +26,9 @@ from clussvc.resources.types.postgresql.backup.recovery_server import (
 from clussvc.resources.types.postgresql.backup.repository import FAILED, Repository
 from clussvc.resources.types.postgresql.config.inherited import adapt_inherited
 from clussvc.resources.types.postgresql.jobs.job import Job
+from clussvc.resources.types.postgresql.operations.paused_work import pausing_settings
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
-from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_directory import parse_control
 from clussvc.resources.types.postgresql.server.timelines import history_name, segment_start, segment_suffix
 
@@ -116,8 +117,8 @@ class Staging:
             control = parse_control(self._context.run([self._programs / "pg_controldata", data]).output)
             adapt_inherited(layout, data, control)
         if self._is_copy:
-            # The subscriptions of a copy would consume changes that are meant for the original.
-            text = (data / "postgresql.conf").read_text() + "max_logical_replication_workers = 0\n"
+            inherited = read_settings(data / "postgresql.conf", user=layout.user)
+            text = (data / "postgresql.conf").read_text() + pausing_settings(inherited)
             layout.write(f"{data.name}/postgresql.conf", text, durable=True)
         elif (layout.data / AUTO_CONF).exists():
             layout.write(f"{data.name}/{AUTO_CONF}", (layout.data / AUTO_CONF).read_text(), durable=True)

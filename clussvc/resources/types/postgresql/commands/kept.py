@@ -1,4 +1,4 @@
-"""The commands for the data that restores and upgrades have kept."""
+"""The commands for the data that repairs, restores and upgrades have kept."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from cluster_cli.session import Session
 @query("postgresql kept")
 @argument("group", GROUP)
 def kept(session: Session, group: str) -> Screen:
-    """List the data that restores and upgrades have kept."""
+    """List the data that repairs, restores and upgrades have kept."""
     database = Database(session, group)
     return list_kept(database, _sets(database))
 

@@ -49,8 +49,8 @@ class DataSets:
     def warnings(self) -> list[str]:
         """Describe what happens to the nodes that are down."""
         return [
-            f"{node['name']} is down, so its data are not kept: they are rewound or replaced when it returns. If its"
-            f" replica fails instead, run: {command('postgresql', 'reinit', self.database.group, node['name'])}"
+            f"{node['name']} is down. When it returns, its data are replaced, and kept under a label of their own. If"
+            f" its replica fails instead, run: {command('postgresql', 'reinit', self.database.group, node['name'])}"
             for node in self.database.nodes
             if not node["up"]
         ]
@@ -165,7 +165,7 @@ def commit_exchange(run: Run, _: None) -> None:
             except Failed as failed:
                 if failed.code != UNREACHABLE:
                     raise
-                run.progress(f"{other['name']} is down, so its data may not be kept.")
+                run.progress(f"{other['name']} is down, so its data are set aside when it returns.")
 
 
 def start_database(run: Run, _: None) -> None:

@@ -34,6 +34,7 @@ from clussvc.resources.types.postgresql.operations.database import (
     require_release,
 )
 from clussvc.resources.types.postgresql.operations.jobs import abort_job, run_job
+from clussvc.resources.types.postgresql.operations.paused_work import without_schedulers
 from clussvc.resources.types.postgresql.operations.recovery_target import lost_commits, target_of
 
 _NOT_INHERITED: Final = re.compile(r"\s*(archive_|restore_command|recovery_|max_logical_replication_workers)", re.I)
@@ -187,7 +188,8 @@ def prepare_copy(run: Run, _: None) -> None:
     theirs, own = Database(run, state["origin"]).properties(), copy.properties()
     names = ("Settings", "Access", "User", *(["ProgramFolder"] if state["same_version"] else []))
     values = {name: own.get(name) or theirs.get(name) or None for name in names}
-    values["Settings"] = [line for line in values["Settings"] or () if not _NOT_INHERITED.match(line)] or None
+    inherited = (line for line in values["Settings"] or () if not _NOT_INHERITED.match(line))
+    values["Settings"] = [*map(without_schedulers, inherited)] or None
     if theirs.get("TlsCertificate") and not own.get("TlsCertificate"):
         values |= {name: theirs.get(name) or None for name in ("TlsCertificate", "TlsKey", "TlsAuthority")}
         values["TlsServerName"] = theirs.get("TlsServerName") or theirs.get("LeaderAddress", "")
@@ -229,7 +231,8 @@ def stage_backup(run: Run, _: None) -> None:
     if is_copy:
         run.progress(
             f"{state['group']} is not backed up until you run 'cluster postgresql setup-backups'. Its subscriptions are"
-            " stopped until you add max_logical_replication_workers to its Settings."
+            " paused until you add max_logical_replication_workers to its Settings, and the jobs of pg_cron until you"
+            " add it to shared_preload_libraries there."
         )
 
 

@@ -1,6 +1,6 @@
 """Builds the data of a replica from the primary (pg_basebackup) or from the newest backup (pgBackRest).
 
-The new data are prepared beside the old ones, which are removed only afterwards; see :mod:`..server.data_sets`.
+The new data are prepared beside the old ones, which are removed or kept only afterwards; see :mod:`..server.data_sets`.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ from typing import Final
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.replication.sdk.kept_data import new_label
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup import kept_data, pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.catalog import History
 from clussvc.resources.types.postgresql.backup.repository import Repository
@@ -30,7 +31,14 @@ from clussvc.resources.types.postgresql.replication.stall import StallWatch, Ste
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster, repository_values
 from clussvc.resources.types.postgresql.replication.transfer import transfer
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
-from clussvc.resources.types.postgresql.server.origin import Origin, may_replace, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.origin import (
+    Origin,
+    inherited_origin,
+    may_delete,
+    may_set_aside,
+    origin_of,
+    record_origin,
+)
 from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
@@ -41,6 +49,7 @@ CATCHING_UP: Final = "catching-up"
 """While this file exists, the replica reads the archive. Otherwise it does not, since that would slow a promotion."""
 FROM_BACKUP: Final = "from-backup"
 """Data from a backup have not reached the primary yet. If they must be replaced, the primary is copied."""
+BACKUP: Final = "the newest backup"
 REPOSITORY_TIMEOUT_MS: Final = 300_000
 CLONES_MAX: Final = 3
 RETRY_S: Final = 1.0
@@ -141,20 +150,21 @@ class CloneWorker(Worker):
             )
         return self._clones >= CLONES_MAX
 
-    def clone(self, *, discard: bool = False) -> None:
+    def clone(self, *, discard: bool = False, diverged: bool = False) -> None:
         """Replace the data. A failure causes a warning. Raises ClusterError(``data-unusable``).
 
         ``discard`` means that an administrator has allowed the present data to be discarded (property Discard).
+        ``diverged`` means that they may have acknowledged commits which the primary lacks, and must be kept.
         """
         self._watch.step = Step("preparing its directory and its replication slot")
         try:
-            self._replace_data(discard)
+            self._replace_data(discard, diverged)
         finally:
             self._watch.step = None
 
-    def _replace_data(self, discard: bool) -> None:
+    def _replace_data(self, discard: bool, diverged: bool) -> None:
         layout = self._layout
-        self._require_permission(discard)
+        label = self._label_for_present(discard, diverged)
         replaced = not data_directory.is_empty(layout.data)
         linked = layout.data.resolve() if layout.data.is_symlink() else None
         self._remove_staged()
@@ -162,23 +172,26 @@ class CloneWorker(Worker):
         try:
             data_sets.require_movable(layout)
             self.server.worker(ArchiveWorker).protect_backlog()
+            if label != OLD:
+                self._require_room_for_both()
             source = self._stage()
-            self._require_permission(discard)  # Data may have been put there meanwhile.
-            save_node_files(layout)
-            record_origin(layout, Origin.MADE, self._new)
-            data_sets.exchange(layout, use=NEW, keep_as=OLD)
+            label = self._label_for_present(discard, diverged)  # Data may have been put there meanwhile.
+            self._install(label, is_proven=source != BACKUP)
         except ClusterError as error:
             if error.code in ("not-permitted", "data-unusable"):
                 raise
             self._remove_staged()
             self._failed(error)
-            self._make_room(error.message, discard)
+            if self._label_for_present(discard, diverged) == OLD:
+                self._make_room(error.message)
             return
         data_sets.remove(layout, OLD)
         self._pause_s, self._last_error = RETRY_S, ""
         self._resource.clear_warning("base-backup")
         self._clones += 1
-        if replaced:
+        if label != OLD:
+            self._report_kept(label, source)
+        elif replaced:
             self._resource.report_event(f"the data in {layout.data} were replaced by {source}")
         if linked:
             self._resource.report_event(
@@ -187,12 +200,43 @@ class CloneWorker(Worker):
                 error=True,
             )
 
+    def _install(self, label: str, *, is_proven: bool) -> None:
+        """Put the new data in place. A base backup is proven, because it comes with all the WAL that it needs."""
+        layout = self._layout
+        if label != OLD:
+            origin = inherited_origin(layout) or origin_of(layout)
+            record = {"origin": origin.value, "usable": layout.has_data, "in_sync": False, "primary": False}
+            kept_data.write_record(layout, label, record)
+        save_node_files(layout)
+        record_origin(layout, Origin.MADE, self._new)
+        data_sets.exchange(layout, use=NEW, keep_as=label)
+        if not is_proven and not is_standby_cluster(self.server.values):
+            data_sets.mark_unproven(layout)
+
+    def _require_room_for_both(self) -> None:
+        layout = self._layout
+        needed = space.needed_bytes(self._upstream, layout.data, self._wal_location())
+        try:
+            kept_data.make_room(layout, needed[layout.directory])
+        except ClusterError as error:
+            remedy = "To delete the present data instead of keeping them, use 'cluster postgresql reinit'"
+            raise ClusterError(error.code, f"{error.message}. {remedy}") from error
+
+    def _report_kept(self, label: str, source: str) -> None:
+        is_diverged = label.startswith(kept_data.DIVERGED)
+        cause = "may have commits that the primary lacks" if is_diverged else "could not be repaired"
+        self._resource.report_event(
+            f"the data in {self._layout.data} {cause}. They were replaced by {source}, and are kept in"
+            f" {data_sets.directory_of(self._layout, label)} until 'cluster postgresql discard' deletes them",
+            error=is_diverged,
+        )
+
     def _stage(self) -> str:
         """Prepare the new data, and return a description of their source."""
         values = self.server.values
         if not is_standby_cluster(values):
             self._upstream.ensure_slot()
-        source = "the newest backup"
+        source = BACKUP
         if is_standby_cluster(values) and not values.get("Source"):
             self._restore_backup()
         elif not self._try_backup():
@@ -304,16 +348,14 @@ class CloneWorker(Worker):
 
     def _remove_staged(self) -> None:
         data_sets.remove(self._layout, NEW)
-        # Release 0.2.0 prepared a base backup in the directory "new".
-        for directory in (*self._staged, self._layout.directory / "new"):
+        for directory in self._staged:
             directory.remove_tree(ignore_errors=True)
         self._staged = []
 
-    def _make_room(self, failure: str, discard: bool) -> None:
+    def _make_room(self, failure: str) -> None:
         """Remove replaceable data if the new ones do not fit beside them, but are known to fit in their place."""
         if "No space left" not in failure or not self._layout.data.exists() or is_standby_cluster(self.server.values):
             return
-        self._require_permission(discard)
         with contextlib.suppress(ClusterError, OSError):
             needed = space.needed_bytes(self._upstream, self._layout.data, self._wal_location())
             if shortage := space.shortage(self._layout.data, needed):
@@ -338,6 +380,11 @@ class CloneWorker(Worker):
         if started:
             self._pause_s = min(2 * self._pause_s, RETRY_MAX_S)
 
-    def _require_permission(self, discard: bool) -> None:
-        if not discard and not may_replace(self._layout):
+    def _label_for_present(self, discard: bool, diverged: bool) -> str:
+        """Return the label under which the present data are kept, or OLD if they may be deleted."""
+        layout = self._layout
+        if discard or (may_delete(layout) and not diverged):
+            return OLD
+        if not may_set_aside(layout):
             raise self._upstream.unusable_error("were not created by the cluster and cannot replicate from the primary")
+        return new_label(layout.data, kept_data.DIVERGED if diverged else kept_data.REPLACED)

@@ -1,10 +1,10 @@
 """The follower thread of a replica: restarts a demoted server, and keeps the standby connected to the primary.
 
-A replica that has diverged from the primary is rewound (pg_rewind), or replaced by a base backup if the cluster created
-it. That happens only while no commit waits for it. It is then outside the synchronous set and cannot be promoted (see
-:mod:`clussvc.replication.rules.sync_set`), so nothing depends on its data. A data directory of any other origin (see
-:mod:`..server.origin`) is compared with the primary before it is connected, and is kept if it contains anything that
-the primary lacks.
+A replica that has diverged from the primary is repaired only while no commit waits for it. It is then outside the
+synchronous set and cannot be promoted (see :mod:`clussvc.replication.rules.sync_set`). On the primary's branch (see
+:mod:`.branches`) it is rewound with pg_rewind, and the discarded WAL is kept. On another branch, its whole data are
+kept, and a base backup takes their place. A data directory of another origin (see :mod:`..server.origin`) is compared
+with the primary before it is connected.
 """
 
 from __future__ import annotations
@@ -22,16 +22,19 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.listening import PORT_TAKEN
 from clussvc.resources.types.base import text_property
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.manager import IS_PRIMARY
 from clussvc.resources.types.postgresql.config.settings import PENDING, SWITCHING
 from clussvc.resources.types.postgresql.replication.clone import CloneWorker
+from clussvc.resources.types.postgresql.replication.diverged_wal import keep_diverged_wal
+from clussvc.resources.types.postgresql.replication.repair import prove_repair
 from clussvc.resources.types.postgresql.replication.standby_cluster import (
     is_standby_cluster,
 )
 from clussvc.resources.types.postgresql.replication.sync import node_of, priorities_in
 from clussvc.resources.types.postgresql.replication.unused_database import is_unused
-from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress, ReplicaServer
+from clussvc.resources.types.postgresql.replication.upstream import DIVERGED, ReplayProgress, ReplicaServer
 from clussvc.resources.types.postgresql.server.connection import (
     SERVER_FULL,
     SqlSession,
@@ -40,7 +43,7 @@ from clussvc.resources.types.postgresql.server.connection import (
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
 from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE, Replay
-from clussvc.resources.types.postgresql.server.timelines import Lineage
+from clussvc.resources.types.postgresql.server.timelines import Lineage, remove_histories_after
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 
 SETTINGS_EVERY_S: Final = 2.0
@@ -64,7 +67,7 @@ FIRST_REPAIR_AFTER_S: Final = 0.6
 ARCHIVE_PATIENCE_S: Final = 30.0
 """How long a replica that lacks WAL may get none from the archive before it is replaced."""
 FREE_BYTES_MIN: Final = 16 << 20
-"""The usual size of a WAL segment."""
+"""The usual size of a WAL segment. Larger segments raise the limit."""
 STEADY_POLLS: Final = 5
 """Number of consecutive polls with streaming on one timeline after which a replica counts as replicating."""
 REPLICATION_STATE: Final = f"""
@@ -382,7 +385,7 @@ class Follower:
         if self._promotion_seen and not seen:
             return  # It was promoted by hand since the last poll. A server that runs as a primary needs no repair.
         if not self._settings.origin.is_own:
-            self.adopt()
+            self._adopt_or_set_aside(stopping)
             return
         layout.refuse_if_promoted()
         system = self._settings.control()["Database system identifier"]
@@ -407,14 +410,65 @@ class Follower:
         self._upstream.require_large_replies()
         self._local.worker(ArchiveWorker).protect_backlog()
         self._upstream.protect_later_commits()
-        self._process.stop_for_restart()
+        is_diverged = self._stuck_s is None
+        if is_diverged and self._upstream.is_on_other_branch():
+            self._set_aside(stopping)
+        else:
+            self._rewind_or_clone(stopping, is_diverged=is_diverged)
+
+    def _rewind_or_clone(self, stopping: threading.Event, *, is_diverged: bool) -> None:
+        """Repair data that have no acknowledged commit which the primary lacks."""
+        if is_diverged:
+            self._upstream.require_checkpoint()
+            self._stop_and_keep_wal()
+        else:
+            self._process.stop_for_restart()
         # Data that are only behind need no rewind, but a restart may help.
-        self._retried = not self._retried and (self._stuck_s is not None or self._upstream.rewind())
+        self._retried = not self._retried and (not is_diverged or self._upstream.rewind())
         self._repair_attempts = 1
         if not self._retried:
             self._resource.log_warning("the replica needs new data, because no restart or rewind has made it stream")
             self._clone(stopping)
+        self._start_repaired(stopping)
+
+    def _stop_and_keep_wal(self) -> None:
+        """Stop the server, and keep its diverged WAL. The repair is more urgent, so it proceeds if that fails."""
+        ours = self._replay.lineage
+        fork = ours.fork_from(self._upstream.lineage())
+        self._process.stop_for_restart()
+        try:
+            directory = keep_diverged_wal(self._layout, ours, fork)
+        except (ClusterError, OSError) as error:
+            self._resource.report_event(f"the WAL that the primary lacks cannot be kept: {error}")
+        else:
+            self._resource.log_information(f"the WAL that the primary lacks is kept in {directory}")
+
+    def _set_aside(self, stopping: threading.Event) -> None:
+        """Keep the data so that a server can start on them, and copy the primary."""
+        if not self._cloner.may_clone:
+            return
+        timeline = self.lineage().end.timeline
+        self._repair_attempts = 1
+        self._process.stop_for_restart()
+        if timeline:
+            remove_histories_after(self._layout.data, timeline)
+        self._cloner.clone(diverged=True)
+        self._start_repaired(stopping)
+
+    def _adopt_or_set_aside(self, stopping: threading.Event) -> None:
+        try:
+            self.adopt()
+        except ClusterError as error:
+            if error.code != DIVERGED:
+                raise
+            self._set_aside(stopping)
+
+    def _start_repaired(self, stopping: threading.Event) -> None:
+        """Start the server, and replace repaired data that do not reach consistency."""
         self._restart()
+        while not prove_repair(self._local, self._process):
+            self._clone(stopping)
+            self._restart()
         self._process.await_ready()
 
     def _replace_unused(self, stopping: threading.Event) -> None:
@@ -428,8 +482,7 @@ class Follower:
                 f"the database in {self._layout.data} was never written to, and is replaced by that of the primary"
             )
             self._clone(stopping)
-        self._restart()
-        self._process.await_ready()
+        self._start_repaired(stopping)
 
     def _clone(self, stopping: threading.Event) -> None:
         """Try to replace the data, and keep trying if a failed attempt has left none."""
@@ -440,8 +493,9 @@ class Follower:
 
     def _lacks_space(self) -> bool:
         """Return whether a full disk explains the standstill, and warn if so. No repair of the data helps then."""
+        needed_bytes = max(FREE_BYTES_MIN, ArchiveSpool(self._layout).segment_bytes())
         for directory in (self._layout.data, self._layout.data / "pg_wal"):
-            if directory.free_bytes() < FREE_BYTES_MIN:
+            if directory.free_bytes() < needed_bytes:
                 text = f"the disk of {directory} has no room for more WAL. Free some space, or enlarge it"
                 self._resource.raise_warning("replication", text)
                 self._stuck_s = None

@@ -6,6 +6,7 @@ The upstream is the primary or, in a standby cluster, the source. There is no ca
 from __future__ import annotations
 
 import socket
+import sys
 import textwrap
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.config.sessions import tool_environment
 from clussvc.resources.types.postgresql.config.tls import tls_parameters
+from clussvc.resources.types.postgresql.replication.branches import BRANCH, PENDING_BRANCH
 from clussvc.resources.types.postgresql.replication.standby_cluster import (
     PASSWORD_FILE,
     is_standby_cluster,
@@ -31,13 +33,21 @@ from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
-from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.origin import (
+    Origin,
+    discard_code,
+    inherited_origin,
+    origin_of,
+    record_origin,
+)
 from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import (
     Lineage,
     history_name,
+    newest_timeline,
     parse_history,
+    read_history,
     remove_abandoned_segments,
 )
 from clussvc.resources.types.postgresql.server.worker import LocalServer
@@ -59,6 +69,11 @@ LINEAGE: Final = """
 select system_identifier, pg_current_wal_flush_lsn() - '0/0'::pg_lsn, encode(pg_read_binary_file({}), 'hex')
 from pg_control_system()
 """
+CHECKPOINT_TIMELINE: Final = "select encode(pg_read_binary_file('global/pg_control', 48, 4, false), 'hex')"
+"""Unlike pg_control_checkpoint(), this needs only the privileges of pg_rewind."""
+DIVERGED: Final = "data-diverged"
+"""Error code for inherited data that have changes which the primary lacks."""
+PROBE_TIMEOUT_S: Final = 0.2
 IDENTITY: Final = (
     "select current_setting('server_version_num')::int / 10000, system_identifier from pg_control_system()"
 )
@@ -168,6 +183,39 @@ class Upstream:
         if not self.lineage().continues(ours):
             raise self.unusable_error("have changes from before a forced quorum that the primary lacks", may_lead=True)
 
+    def is_on_other_branch(self) -> bool:
+        """Return whether a promotion may have left out commits of the local standby that were acknowledged."""
+        with self._layout.connect() as session:
+            ((ours,),) = session.query(BRANCH)
+        pending = self.query(PENDING_BRANCH, limit_ms=QUERY_TIMEOUT_MS)
+        return ours != (pending or self.query(BRANCH, limit_ms=QUERY_TIMEOUT_MS))
+
+    def has_reused_timeline(self) -> bool:
+        """Return whether a primary answers that has given the number of the stopped server's timeline to another.
+
+        PostgreSQL would not notice that, and would overwrite the end of its WAL with the primary's.
+        """
+        timeline = newest_timeline(self._layout.data)
+        ancestors = parse_history(read_history(self._layout.data, timeline))
+        if not ancestors or not self.is_listening(PROBE_TIMEOUT_S):
+            return False
+        try:
+            return self.lineage().reuses(timeline, ancestors)
+        except ClusterError:
+            return False
+
+    def require_checkpoint(self) -> None:
+        """Raise ClusterError(``not-ready``) until the primary has completed a checkpoint since its promotion.
+
+        Before version 16, pg_rewind takes the timeline from that checkpoint. With an earlier one it reports success,
+        and leaves data that never start.
+        """
+        output = self.query(CHECKPOINT_TIMELINE, limit_ms=QUERY_TIMEOUT_MS)
+        with parsing("psql", output):
+            checkpointed = int.from_bytes(bytes.fromhex(output), sys.byteorder)
+        if checkpointed != self.timeline():
+            raise ClusterError("not-ready", "the rewind waits for the first checkpoint of the new primary")
+
     def refuse_restore(self) -> None:
         """Raise ClusterError(``data-unusable``) before a restored backup starts while a primary runs elsewhere."""
         if origin_of(self._layout) is not Origin.RESTORE or not self.is_listening():
@@ -182,7 +230,7 @@ class Upstream:
         """Adopt data that the cluster did not create, if they are an earlier state of the primary.
 
         ``identifier`` is their system identifier. Returns False if this node is the primary. Raises
-        ClusterError(``data-unusable``) for any other data.
+        ClusterError(``data-diverged``) for inherited data that may be set aside, and ``data-unusable`` for any others.
         """
         layout = self._layout
         self.timeline()  # This fails unless a primary answers.
@@ -193,14 +241,17 @@ class Upstream:
             if origin_of(layout) is Origin.RESTORE:
                 raise self.unusable_error("are a restored backup, and another node is the primary", may_lead=True)
             ours = Replay(layout).wait(self._resource, session).lineage
+        inherited = inherited_origin(layout)
         if not self.lineage().continues(ours):
+            if inherited is not None:
+                raise ClusterError(DIVERGED, f"the data in {layout.data} have changes that the primary lacks")
             raise self.unusable_error(
                 "were not created by the cluster, and have changes that the primary lacks", may_lead=True
             )
         self._resource.log_information(
             f"the data in {layout.data} are an earlier state of the primary, and now replicate from it"
         )
-        record_origin(layout, Origin.ADOPTED)
+        record_origin(layout, inherited or Origin.ADOPTED)
         return True
 
     def lineage(self) -> Lineage:
@@ -248,13 +299,12 @@ class Upstream:
             return False
         report_data_change(
             self._resource,
-            f"the data in {self._layout.data} have diverged from the primary and are rewound, which discards any "
-            "changes that the primary lacks",
+            f"the data in {self._layout.data} have diverged from the primary and are rewound",
         )
         source = f"--source-server={self.client_conninfo()}"
         save_node_files(self._layout)
         self._layout.clear_standby_mark()
-        self._layout.write("rewinding", "", durable=True)
+        self._layout.write(data_sets.REWINDING, "", durable=True)
         failed = self._run_without_timeout("pg_rewind", f"--target-pgdata={self._layout.data}", source)
         record_origin(self._layout, origin)  # pg_rewind removes the token and writes a backup_label.
         if failed:
@@ -264,7 +314,8 @@ class Upstream:
             return False
         remove_abandoned_segments(self._layout.data)
         ArchiveSpool(self._layout).forget_ready()
-        (self._layout.directory / "rewinding").unlink()
+        data_sets.mark_unproven(self._layout)
+        (self._layout.directory / data_sets.REWINDING).unlink()
         return True
 
     def _run_without_timeout(self, program: str, *argv: str) -> int | None:
@@ -278,14 +329,14 @@ class Upstream:
         self._resource.wait_until(lambda: process.ended is not None, limit_ms=NO_LIMIT_MS, every_ms=50)
         return process.ended
 
-    def is_listening(self) -> bool:
+    def is_listening(self, limit_s: float = 1.0) -> bool:
         """Return whether anything listens at the primary's address. A source is assumed to."""
         if is_standby_cluster(self._resource.properties):
             return True
         if not (address := self.address):
             return False
         try:
-            socket.create_connection((address, self._layout.port), timeout=1.0).close()
+            socket.create_connection((address, self._layout.port), timeout=limit_s).close()
         except OSError:
             return False
         return True

@@ -24,6 +24,10 @@ from clussvc.resources.types.postgresql.server.data_directory import running_her
 from clussvc.resources.types.postgresql.server.layout import EXCHANGING, ReplicaLayout
 
 MARK: Final = ".clussvc-"
+REWINDING: Final = "rewinding"
+"""While this file exists, the data are unusable: a rewind has not finished, or its result did not start."""
+UNPROVEN: Final = "unproven"
+"""Holds the inode number of rewound or restored data until a server has reached consistency on them."""
 
 
 def directory_of(layout: ReplicaLayout, label: str) -> GuardedPath:
@@ -209,10 +213,16 @@ def finish_exchange(layout: ReplicaLayout) -> None:
             if plan["use"]:
                 _relocate(layout, new, "")
                 new.rename(layout.data)
-        (layout.directory / "rewinding").unlink(missing_ok=True)
+        for mark in (REWINDING, UNPROVEN):
+            (layout.directory / mark).unlink(missing_ok=True)
         sync_directory(layout.directory)
         journal.unlink()
         sync_directory(layout.directory)
+
+
+def mark_unproven(layout: ReplicaLayout) -> None:
+    """Record that the present data must be replaced if their first start fails."""
+    layout.write(UNPROVEN, str(layout.data.stat().st_ino), durable=True)
 
 
 def remove(layout: ReplicaLayout, label: str) -> None:

@@ -3,6 +3,9 @@
 The file ``origin`` beside the directory holds the origin and a random token. The token is also stored in the directory,
 in ``pg_stat_tmp``, whose contents backup tools leave out. A restore into the same directory is therefore detected by
 the missing token, and in any case by a ``backup_label`` or ``recovery.signal`` that the cluster did not write.
+
+The file ``resource`` names the resource that the origin is valid for. Another resource *inherits* the data: they count
+as foreign until they have been compared with its primary.
 """
 
 from __future__ import annotations
@@ -11,15 +14,17 @@ import hashlib
 import json
 import secrets
 from enum import Enum
-from typing import Final
+from typing import Any, Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
+from clussvc.resources.types.postgresql.server.data_sets import REWINDING
 from clussvc.resources.types.postgresql.server.layout import STANDBY_MARK, ReplicaLayout
 
 RECORD: Final = "origin"
+RESOURCE: Final = "resource"
 TOKEN: Final = "pg_stat_tmp/clussvc.origin"  # noqa: S105 -- a file name
 CODE_LENGTH: Final = 8
 
@@ -30,7 +35,7 @@ class Origin(Enum):
     MADE = "made"
     """The cluster created it, and may rewind or replace it."""
     ADOPTED = "adopted"
-    """The cluster promoted it or found it to be an earlier state of the primary. It may only be rewound."""
+    """The cluster promoted it or found it to be an earlier state of the primary. It is kept if it is replaced."""
     FOREIGN = "foreign"
     """Installed outside the cluster. It must be compared with the primary before it may replicate from it."""
     RESTORE = "restore"
@@ -66,12 +71,14 @@ def settle_origin(layout: ReplicaLayout) -> Origin:
         if recorded is None and not origin.is_own:
             layout.clear_standby_mark()
         if origin is Origin.RESTORE:
-            (layout.directory / "rewinding").unlink(missing_ok=True)
+            (layout.directory / REWINDING).unlink(missing_ok=True)
         record_origin(layout, origin)
     return origin
 
 
-def record_origin(layout: ReplicaLayout, origin: Origin, data: GuardedPath | None = None) -> None:
+def record_origin(
+    layout: ReplicaLayout, origin: Origin, data: GuardedPath | None = None, *, inherited: Origin | None = None
+) -> None:
     """Record the origin of the data, or of the directory ``data`` that is about to replace them."""
     token = _read(layout.data / TOKEN) if data is None and _recorded(layout) is not None else ""
     data = data or layout.data
@@ -83,6 +90,8 @@ def record_origin(layout: ReplicaLayout, origin: Origin, data: GuardedPath | Non
         layout.write(str((data / TOKEN).relative_to(layout.directory)), token, durable=True)
     inode = data.stat().st_ino
     record = {"origin": origin.value, "token": token, "inode": inode, "label": _label(data)}
+    if inherited is not None:
+        record["inherited"] = inherited.value
     layout.write(RECORD, json.dumps(record), durable=True)
     if origin is Origin.MADE:
         layout.write("made", str(inode), durable=True)  # Release 0.2.0 reads this file.
@@ -90,9 +99,28 @@ def record_origin(layout: ReplicaLayout, origin: Origin, data: GuardedPath | Non
         (layout.directory / "made").unlink(missing_ok=True)
 
 
-def may_replace(layout: ReplicaLayout) -> bool:
-    """Return whether the directory may be replaced by a base backup without an administrator's command."""
+def inherit(layout: ReplicaLayout) -> None:
+    """Record that the cluster's own data may be from another history than the present primary's."""
+    origin = origin_of(layout)
+    if origin.is_own:
+        record_origin(layout, Origin.FOREIGN, inherited=origin)
+
+
+def inherited_origin(layout: ReplicaLayout) -> Origin | None:
+    """Return the origin that inherited data had before, or None for any other data."""
+    record = _record(layout)
+    return Origin(record["inherited"]) if "inherited" in record else None
+
+
+def may_delete(layout: ReplicaLayout) -> bool:
+    """Return whether the directory has nothing but a copy of the database that the cluster made."""
     return data_directory.is_empty(layout.data) or origin_of(layout) is Origin.MADE
+
+
+def may_set_aside(layout: ReplicaLayout) -> bool:
+    """Return whether the directory may be kept under a label and replaced, without an administrator's command."""
+    was_managed = inherited_origin(layout) is not None or (layout.directory / REWINDING).exists()
+    return was_managed or origin_of(layout).is_own
 
 
 def discard_code(layout: ReplicaLayout, what: str = "data") -> str:
@@ -121,12 +149,20 @@ def unlogged_tables(data: GuardedPath) -> int:
 def _recorded(layout: ReplicaLayout) -> Origin | None:
     """Return the recorded origin, if the record is about the present data."""
     try:
+        return Origin(_record(layout).get("origin"))
+    except ValueError:
+        return None
+
+
+def _record(layout: ReplicaLayout) -> dict[str, Any]:
+    """Return the record; empty unless it is about the present data."""
+    try:
         record = json.loads(_read(layout.directory / RECORD))
         same = (record["token"], record["inode"]) == (_read(layout.data / TOKEN), layout.data.stat().st_ino)
         restored = _label(layout.data) not in ("", record["label"]) or (layout.data / "recovery.signal").exists()
-        return Origin(record["origin"]) if same and not restored else None
+        return dict(record) if same and not restored else {}
     except (ValueError, KeyError, FileNotFoundError):
-        return None
+        return {}
 
 
 def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
@@ -135,7 +171,7 @@ def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
     """
     if (layout.directory / RECORD).exists():
         return None
-    if _label(layout.data) and not (layout.directory / "rewinding").exists():
+    if _label(layout.data) and not (layout.directory / REWINDING).exists():
         return None
     if layout.names_data("made"):
         return Origin.MADE

@@ -28,6 +28,27 @@ class Lineage:
     ancestors: Mapping[int, int]
     """The offset at which each earlier timeline was left."""
 
+    @property
+    def ends(self) -> dict[int, int]:
+        """The offset at which this WAL ends on each of its timelines."""
+        return {**self.ancestors, self.end.timeline: self.end.offset}
+
+    def fork_from(self, other: Lineage) -> int:
+        """Return the offset up to which both have the same WAL."""
+        fork = 0
+        for ours, theirs in zip(sorted(self.ends.items()), sorted(other.ends.items()), strict=False):
+            if ours[0] != theirs[0]:
+                break
+            fork = min(ours[1], theirs[1])
+            if ours != theirs:
+                break
+        return fork
+
+    def reuses(self, timeline: int, ancestors: Mapping[int, int]) -> bool:
+        """Return whether this WAL has a timeline with that number, but with other ancestors."""
+        own = {earlier: offset for earlier, offset in self.ancestors.items() if earlier < timeline}
+        return timeline in self.ends and own != ancestors
+
     def contains(self, position: WalPosition) -> bool:
         """Return whether this WAL includes everything up to ``position``."""
         if position.system != self.end.system:
@@ -137,10 +158,14 @@ def _nonempty_histories(data: GuardedPath) -> set[str]:
 
 def remove_unused_placeholders(data: GuardedPath) -> None:
     """Remove the placeholders of a promotion that did not finish. A standby cannot start if one is the newest file."""
-    newest = newest_timeline(data)
-    for timeline in _numbers(data):
-        if timeline > newest:
-            (data / "pg_wal" / history_name(timeline)).unlink()
+    remove_histories_after(data, newest_timeline(data))
+
+
+def remove_histories_after(data: GuardedPath, timeline: int) -> None:
+    """Remove the history files of later timelines, which a standby has fetched but could not follow."""
+    for number in _numbers(data):
+        if number > timeline:
+            (data / "pg_wal" / history_name(number)).unlink()
 
 
 def remove_diverged_histories(data: GuardedPath, control: Mapping[str, str]) -> list[int]:
