@@ -10,6 +10,7 @@ from clussvc.model.reports import bad_argument
 from clussvc.replication import requests
 from clussvc.replication.rules.exclusions import exclusions, has_modes
 from clussvc.replication.rules.modes import NODE_PROPERTIES
+from clussvc.replication.rules.strictness import data_nodes
 from clussvc.resource_manager.known_types import type_of
 
 
@@ -40,6 +41,7 @@ def parts_of(config: Config, service: Replication) -> requests.ReplicaParts:
         "owner": "" if own.owned is None else config.node_name(own.owned),
         "term": primary.term,
         "has_sync_set": service.sync_replicas is not None,
+        "data_nodes": data_nodes(config, primary),
         "options": [known.name for known in options],
         "nodes": [
             {

@@ -35,6 +35,8 @@ class ReplicaParts(TypedDict):
     owner: str
     term: int
     has_sync_set: NotRequired[bool]
+    data_nodes: NotRequired[int]
+    """How many nodes can hold the primary or a synchronous replica. From three on, ``Strict`` is on by default."""
     options: NotRequired[list[str]]
     """The properties that the primary or its replicas have."""
     nodes: list[ReplicaNode]

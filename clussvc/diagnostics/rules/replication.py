@@ -26,6 +26,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.problems import Health, Problem
+from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
@@ -34,7 +35,8 @@ from clussvc.model.resources.switchover import ReplicaReport
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
 from clussvc.patching.report import patch_advice
-from clussvc.replication.rules.exclusions import exclusions, has_modes, missing_strict_replicas, node_options
+from clussvc.replication.rules.exclusions import exclusions, has_modes, node_options
+from clussvc.replication.rules.strictness import durability_of, missing_strict_replicas
 from clussvc.replication.rules.sync_set import is_spare
 from clussvc.resource_manager.hooks.problems import REPLICATE
 from clussvc.resource_manager.hooks.views import restart_advice
@@ -88,6 +90,9 @@ class Replication:
     """One for each node that has an instance or lacks one that it should have, including the primary's."""
     properties: Mapping[str, PropertyValue]
     """The private properties of the replica resource, with their defaults."""
+    durability: Durability
+    missing_replicas: int
+    """How many more replicas strict mode needs in sync."""
     is_standby_cluster: bool = False
     """Whether all replicas follow an external source. The primary resource then promotes none."""
 
@@ -99,7 +104,7 @@ class Replication:
     @property
     def blocks_commits(self) -> bool:
         """Whether a running primary in strict mode lacks the replicas to acknowledge commits."""
-        return any(each.role == PRIMARY for each in self.replicas) and missing_strict_replicas(self.primary) > 0
+        return any(each.role == PRIMARY for each in self.replicas) and self.missing_replicas > 0
 
     def has(self, group: Group) -> bool:
         """Return whether this is the group of the primary or of the replicas."""
@@ -156,6 +161,8 @@ def _service(config: Config, primary: Resource, instances: list[Resource], figur
         group=config.groups[base.group],
         replicas=tuple(_with_figures(each, figures) for each in replicas),
         properties=complete_private(info, base.private) if info else base.private,
+        durability=durability_of(config, primary),
+        missing_replicas=missing_strict_replicas(config, primary),
         is_standby_cluster=is_standby,
     )
 

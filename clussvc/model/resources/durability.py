@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeVar
 
 LAG_BYTES_MAX: Final = 16 * 1024 * 1024
 """A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
@@ -11,6 +12,12 @@ REMARK_PREFIX: Final = "commits wait for "
 DELAYED: Final = "is delayed"
 DELAY_MAX_S: Final = 2_147_483
 """The limit of recovery_min_apply_delay."""
+STRICT_NODES_MIN: Final = 3
+"""With this many nodes that can hold a synchronous replica, an unset ``Strict`` means strict mode."""
+STRICT_BY_DEFAULT: Final = 2
+"""The effective value of ``Strict`` in that case. Administrators can set only 0 and 1."""
+
+Value = TypeVar("Value")
 
 
 class Values(Protocol):
@@ -64,23 +71,32 @@ def node_entries(values: Values, name: str) -> dict[str, str]:
     return {node.strip().casefold(): text.strip() for node, _, text in parts}
 
 
+def with_default_strict(values: Mapping[str, Value], data_nodes: int) -> dict[str, Value | int]:
+    """Return the effective properties of a primary. ``data_nodes`` counts the primary's node too."""
+    is_default = values.get("Strict") is None and not values.get("Asynchronous") and data_nodes >= STRICT_NODES_MIN
+    return {**values, "Strict": STRICT_BY_DEFAULT} if is_default else dict(values)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Durability:
-    """The mode that an administrator has chosen."""
+    """The mode that an administrator has chosen, or that applies by default."""
 
     count: int = 0
     """How many replicas a commit waits for. 0 means all that are in sync."""
     strict: bool = False
+    is_strict_by_default: bool = False
+    """Whether ``strict`` is the default. Commits then need only one replica, whatever ``count`` is."""
     asynchronous: bool = False
     lag_bytes_max: int = LAG_BYTES_MAX
 
     @classmethod
     def of(cls, values: Values) -> Durability:
-        """Read the properties of a primary resource. If they contradict each other, the safer one wins."""
+        """Read the effective properties of a primary resource. Of two that contradict, the safer one wins."""
         count, strict = int(str(values.get("SynchronousCount") or 0)), bool(values.get("Strict"))
         return cls(
             count=count,
             strict=strict,
+            is_strict_by_default=values.get("Strict") == STRICT_BY_DEFAULT,
             asynchronous=bool(values.get("Asynchronous")) and not (count or strict),
             lag_bytes_max=int(str(values.get("MaxLagMB") or 0)) << 20 or LAG_BYTES_MAX,
         )
@@ -88,6 +104,8 @@ class Durability:
     @property
     def minimum(self) -> int:
         """The number of replicas without which no commit is acknowledged."""
+        if self.is_strict_by_default:
+            return 1
         return max(self.count, 1) if self.strict else 0
 
     @property
@@ -104,10 +122,11 @@ class Durability:
         if self.asynchronous:
             loss = "a failover loses the commits that the next primary lacks"
             return f"{REMARK_PREFIX}no replica (Asynchronous=1): {loss}"
-        if not self.count and not self.strict:
+        is_chosen = self.strict and not self.is_strict_by_default
+        if not self.count and not is_chosen:
             return ""
         which = f"any {self.count} of the" if self.count else "all"
-        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if self.strict else ''}"
+        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if is_chosen else ''}"
 
     def read_quorum(self, nodes: frozenset[str]) -> int:
         """Return the read quorum that this mode needs for a synchronous set, which includes the primary."""

@@ -15,7 +15,8 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
 from clussvc.patching.rules.moves import wanted_groups
-from clussvc.replication.rules.exclusions import exclusions, missing_strict_replicas
+from clussvc.replication.rules.exclusions import exclusions
+from clussvc.replication.rules.strictness import missing_strict_replicas
 from clussvc.replication.rules.sync_set import keeps_up
 
 
@@ -71,7 +72,7 @@ def _replica_obstacles(config: Config, node: Node, primary: Resource) -> Iterato
     )
     replica_nodes = {config.groups[replica.group].owner for replica in replicas_of(config, primary)}
     lagging = replica_nodes & config.nodes.keys() - {node.id, *left, *exclusions(config, primary)}
-    if missing_strict_replicas(replace(primary, in_step=left)):
+    if missing_strict_replicas(config, replace(primary, in_step=left)):
         text = f"{primary.name} is in strict mode, and would have too few replicas in sync to accept writes."
         yield Obstacle(code="last-replica", group=group, text=text)
     elif len(left) < 2 and lagging:

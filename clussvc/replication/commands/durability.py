@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.compat.replica_status import durability_remark
-from clussvc.model.resources.durability import Durability, NodeOptions, node_list
+from clussvc.model.resources.durability import STRICT_NODES_MIN, Durability, NodeOptions, node_list, with_default_strict
 from clussvc.replication.commands.replicas import POLL_INTERVAL_S, Replicas
 from clussvc.replication.operations.replica_set import failure
 from cluster_cli.commands import preview
@@ -31,7 +31,7 @@ MODE_OPTIONS: Final = together(
     option("--any", Number("n", 1, 63), "A commit waits for any N replicas.", "any_"),
     flag("--async", "A commit waits for no replica.", "async_"),
     option("--max-lag", Amount("size", "MiB", 1, 10_000_000), "The lag beyond which a replica is not in sync."),
-    flag("--strict/--no-strict", "Block commits while too few replicas are available."),
+    flag("--strict/--no-strict", "Block commits while too few replicas are in sync. On by default from three nodes."),
     flag("--remote-apply/--no-remote-apply", "A commit also waits until the replicas have replayed it."),
     flag("--same-site/--all-sites", "A commit waits only for replicas in the primary's site."),
 )
@@ -96,6 +96,8 @@ def set_mode(
     if all_ or any_ or async_:
         given |= {"SynchronousCount": any_ or 0, "Asynchronous": async_}
     changes = {name: int(new) for name, new in given.items() if new is not None and new != (before.get(name) or 0)}
+    if strict is False and before.get("Strict") is None:
+        changes["Strict"] = 0  # Unset is not the same: it means strict mode from three nodes on.
     after = before | changes
     if changes:
         _require_support(replicas, changes)
@@ -106,6 +108,7 @@ def set_mode(
             replicas.set({"RemoteApply": changes["RemoteApply"]})
         if session.whatif:
             return preview.what_if(session)
+        replicas.refresh()
         _await_mode(replicas, after)
     return _show(replicas, after)
 
@@ -140,10 +143,12 @@ def set_node(
     left = _candidates(replicas, after)
     if len(left) < len(_candidates(replicas, before)):
         ready = sum(replicas.node(each)["in_sync"] for each in left)
-        if after.get("Strict") and ready < (before.get("SynchronousCount") or 1):
+        if ready < Durability.of(with_default_strict(after, len(left) + 1)).minimum:
             session.require_force(f"Without {node}, too few replicas are in sync, and strict mode blocks all commits.")
         elif not left:
             session.require_force(f"Without {node}, {replicas.group} has no replica that can take over.")
+        elif replicas.durability(before).is_strict_by_default and len(left) + 1 < STRICT_NODES_MIN:
+            session.note(f"{replicas.group} now has two data nodes. If one fails, the other commits alone.")
     replicas.set({name: value or None for name, value in changes.items()})
     if session.whatif:
         return preview.what_if(session)
@@ -200,7 +205,7 @@ def _check_mode(replicas: Replicas, before: Mapping[str, Any], after: Mapping[st
     ready = sum(replicas.node(each)["in_sync"] for each in _candidates(replicas, after))
     if after.get("Asynchronous") and not before.get("Asynchronous"):
         session.require_force("With asynchronous replication, a failover loses acknowledged commits.")
-    elif before.get("Strict") and not after.get("Strict"):
+    elif replicas.durability(before).strict and not replicas.durability(after).strict:
         session.require_force("Without strict mode, commits are acknowledged even if only the primary has them.")
     elif after.get("Strict") and replicas.primary_node and ready < (count or 1):
         session.require_force(
@@ -246,7 +251,7 @@ def _exceptions(replicas: Replicas) -> list[str]:
 
 
 def _show(replicas: Replicas, values: Mapping[str, Any]) -> Screen:
-    mode = Durability.of(values)
+    mode = replicas.durability(values)
     applies, lag_mb = bool(values.get("RemoteApply")) and not mode.asynchronous, mode.lag_bytes_max >> 20
     distant, exceptions = _distant(replicas, values), _exceptions(replicas)
     if mode.asynchronous:

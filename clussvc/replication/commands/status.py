@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.model.resources.durability import Durability
 from clussvc.replication.commands.replicas import Replicas
 from cluster_cli.commands.declaration import argument, flag, query
 from cluster_cli.commands.kinds import GROUP
@@ -28,7 +27,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
     problems = [*own["problems"], *(problem for problem in other["problems"] if problem not in own["problems"])]
     health = "degraded" if own["health"] == "ok" and other["health"] != "ok" else own["health"]
     has_sync_set = bool(replicas.parts.get("has_sync_set"))
-    durability = Durability.of(replicas.properties(replicas.primary)).title if has_sync_set else None
+    durability = replicas.durability().title if has_sync_set else None
     facts = [
         ("Service", replicas.group),
         ("Health", health),

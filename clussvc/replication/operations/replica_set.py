@@ -10,6 +10,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.compat.win32 import Win32
+from clussvc.model.resources.durability import Durability, with_default_strict
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.jobs import run_job
 from clussvc.operations.run import Run
@@ -63,6 +64,11 @@ class ReplicaSet:
         """Return the private properties of a resource, by default of the replica. Secrets are masked."""
         rows = self.cluster.call(api.resource.private(resource or self.replica))
         return {row["name"]: row["value"] for row in rows}
+
+    def durability(self, values: Mapping[str, Any] | None = None) -> Durability:
+        """Return the mode that applies with these properties of the primary, by default the present ones."""
+        values = self.properties(self.primary) if values is None else values
+        return Durability.of(with_default_strict(values, self.parts.get("data_nodes", 0)))
 
     def change_of(self, values: Values, resource: str = "") -> Change:
         """Return the change that sets private properties, by default of the replica."""

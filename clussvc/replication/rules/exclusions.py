@@ -54,11 +54,3 @@ def _distant_nodes(config: Config, primary: Resource) -> frozenset[NodeId]:
         return frozenset()
     near = same_site(config, config.groups[primary.group].owner)
     return frozenset(config.nodes.keys() - near) if near else frozenset()
-
-
-def missing_strict_replicas(primary: Resource) -> int:
-    """Return how many more replicas must be in sync before an online primary in strict mode acknowledges commits."""
-    if not primary.private.get("Strict") or not primary.in_step:
-        return 0
-    wanted = primary.private.get("SynchronousCount")
-    return max((wanted if isinstance(wanted, int) and wanted else 1) - (len(primary.in_step) - 1), 0)

@@ -40,7 +40,7 @@ MODE_PROPERTIES: Final = (
         name="Strict",
         kind="D",
         maximum=1,
-        doc="1: commits block while no replica is in sync.",
+        doc="1: commits block while no replica is in sync. If unset, that applies with three or more data nodes.",
         reloadable=True,
         level=3,
     ),

@@ -95,6 +95,12 @@ def last_primary(config: Config, primary: Resource) -> tuple[NodeId | None, Prim
     return last_node, last
 
 
+def keeps_sync_set(config: Config, primary: Resource) -> bool:
+    """Return whether the primary has a synchronous set, has had one, or has announced its first one."""
+    name = primary_attribute(primary.id)
+    return bool(primary.in_step) or any(name in node.attributes for node in config.nodes.values())
+
+
 def is_spare(config: Config, primary: Resource, node: NodeId) -> bool:
     """Return whether the node's replica keeps up with a running primary that can take no further acknowledger.
 

@@ -22,9 +22,10 @@ from clussvc.model.resources.switchover import (
     encode_record,
 )
 from clussvc.model.suggestions import command
+from clussvc.resources.sdk.property_bag import PropertyBag
 from clussvc.resources.sdk.sockets import service_client
 from clussvc.resources.sdk.sockets.service_link import ServiceLink
-from clussvc.resources.types.base import CANNOT_ASK, Resource
+from clussvc.resources.types.base import CANNOT_ASK, Copies, Resource
 
 ANSWER_TIMEOUT_MS: Final = 15_000
 """How long to wait for the reports of other replicas."""
@@ -83,6 +84,21 @@ def is_in_sync(replica: Resource) -> bool:
     """
     view = SwitchoverLink(replica, ReplicaView).view()
     return view is not None and view.in_sync
+
+
+def begin_term(resource: Resource) -> Copies:
+    """Begin a term of a primary that keeps a synchronous set. Raises ClusterError.
+
+    Before the first one, the cluster learns that there will be a set. Strict mode then applies from the first commit,
+    and the replicas are compared until the set is recorded.
+    """
+    view = SwitchoverLink(resource, PrimaryView).view()
+    if view is not None and not view.term:
+        ServiceLink(resource.run_folder.parent).request("set", "", "forever", view.record_attribute, "announced", "0")
+    copies = resource.tell_copies(None)
+    if isinstance(resource.properties, PropertyBag):
+        resource.properties.take_latest(["Strict"])  # The monitor applies no change during a start.
+    return copies
 
 
 def require_current_data(resource: Resource, limit_ms: int) -> PrimaryView | None:

@@ -35,7 +35,7 @@ from clussvc.replication.rules.durability import CommitRule
 from clussvc.replication.rules.modes import MODE_PROPERTIES, mode_problems
 from clussvc.replication.sdk.local_keeper import LocalKeeper
 from clussvc.replication.sdk.replay_wait import await_replay
-from clussvc.replication.sdk.switchover import Demotion, SwitchoverLink, refused_promotion, require_current_data
+from clussvc.replication.sdk.switchover import Demotion, SwitchoverLink, begin_term, refused_promotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
@@ -111,7 +111,7 @@ class Leadership(ResourceType):
         server = self._server_of(replica, view)
         if hasattr(replica, "hasten_replay"):  # A running monitor of release 0.4.0 lacks it.
             await_replay(self.resource, replica.hasten_replay)
-        copies = self.resource.tell_copies(None)
+        copies = self.resource.tell_copies(None) if server is None else begin_term(self.resource)
         self._term = copies.term
         if server is not None:
             self._lead(replica, server, copies, view)

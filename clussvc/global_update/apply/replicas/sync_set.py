@@ -12,7 +12,7 @@ from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.apply.ownership import with_pending_move
 from clussvc.global_update.apply.replicas.forced_promotion import force_promotion, uses_scores
 from clussvc.global_update.apply.replicas.outdated_history import with_report, without_waiting
-from clussvc.global_update.instances import primary_resource_of
+from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.global_update.result import (
     BY_ADMINISTRATOR,
     Accepted,
@@ -146,7 +146,8 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         return node
     if config.level >= 2 and uses_scores(config, resource):
         return force_promotion(config, resource, node)
-    if not resource.in_step and not _compares_copies(config, resource):
+    awaits_first_set = config.level >= 5 and resource.term > 0 and not replicas_of(config, resource)
+    if not resource.in_step and not awaits_first_set and not _compares_copies(config, resource):
         return bad_argument(
             "Resource {resource!r} has never had a primary, so any node may become one.",
             "never-had-primary",

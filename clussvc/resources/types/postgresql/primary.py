@@ -34,7 +34,7 @@ from clussvc.model.suggestions import command
 from clussvc.replication.rules.modes import mode_problems
 from clussvc.replication.sdk.keeper import recorded_set
 from clussvc.replication.sdk.replay_wait import REPORT_INTERVAL_S, await_replay
-from clussvc.replication.sdk.switchover import Demotion, require_current_data
+from clussvc.replication.sdk.switchover import Demotion, begin_term, require_current_data
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -42,6 +42,7 @@ from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.config.changes import property_verdicts
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWatch
 from clussvc.resources.types.postgresql.replication import blockers, promotion
+from clussvc.resources.types.postgresql.replication.branches import begin_branch
 from clussvc.resources.types.postgresql.replication.catch_up import CatchUp
 from clussvc.resources.types.postgresql.replication.durability import MODE_PROPERTIES
 from clussvc.resources.types.postgresql.replication.peers import Peer
@@ -157,7 +158,7 @@ class PostgreSQLPrimary(ResourceType):
             require_current_data(self.resource, RECOVERY_TIMEOUT_MS)
             with blockers.ending_readers(self.resource, layout):
                 await_replay(self.resource, lambda: hasten_replay(layout))
-        copies = self.resource.tell_copies(None)
+        copies = begin_term(self.resource)
         if not copies.nodes and not layout.has_data:
             self._make_data(layout)
         with blockers.ending_readers(self.resource, layout):
@@ -169,6 +170,8 @@ class PostgreSQLPrimary(ResourceType):
     def _take_over(self, layout: ReplicaLayout, copies: Copies) -> None:
         copies = self._check_data(layout, copies)
         first, me = not copies.nodes, self.resource.node_name
+        if first or (copies.history is not None and copies.history.forced):
+            begin_branch(layout)
         if first:
             copies = self._begin_history(layout, copies)
         timeline = promotion.next_timeline(self.resource, layout, copies, first=first)

@@ -40,7 +40,8 @@ def _describe_mode(service: Replication) -> str:
     if mode in (STANDBY, ASYNCHRONOUS):
         return "standby cluster" if mode == STANDBY else mode
     count = f"any {values['SynchronousCount']}" if mode == QUORUM else "waits for the in-sync replicas"
-    options = {count: True, "strict": values.get("Strict"), "remote_apply": service.properties.get("RemoteApply")}
+    strict = service.durability.strict
+    options = {count: True, "strict": strict, "remote_apply": service.properties.get("RemoteApply")}
     return f"synchronous ({', '.join(text for text, applies in options.items() if applies)})"
 
 

@@ -25,7 +25,8 @@ MODE_PROPERTIES: Final = (
         name="Strict",
         kind="D",
         maximum=1,
-        doc="1: commits block while there is no replica, or fewer than SynchronousCount.",
+        doc="1: commits block while there is no replica, or fewer than SynchronousCount. If unset, they block "
+        "without any replica if there are three or more data nodes.",
         reloadable=True,
     ),
     *modes.SITE_AND_LAG_PROPERTIES,

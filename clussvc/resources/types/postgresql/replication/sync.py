@@ -42,6 +42,7 @@ from clussvc.replication.sdk.keeper import (
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.config.roles import REWIND_FUNCTIONS
 from clussvc.resources.types.postgresql.replication.blockers import END_EXCESS_COMMITS, END_SLOT_SYNC
+from clussvc.resources.types.postgresql.replication.branches import store_branch
 from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines
 from clussvc.resources.types.postgresql.replication.slots import STANDBY_SLOTS, uses_failover_slots
 from clussvc.resources.types.postgresql.replication.status import remarks
@@ -180,6 +181,7 @@ class SyncStandbyManager(SyncSetKeeper):
         )
         self._skipped = SkippedTimelines(self._layout, skipped)
         self._mark_forced_start()
+        store_branch(self._layout, self.query)
         gate = gate_of(self._layout.directory)
         gate.is_promoted = True
         self.apply_recorded_rule()

@@ -1,0 +1,43 @@
+"""Strict mode as it applies: an unset ``Strict`` is on wherever the loss of one node leaves a replica to wait for."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.durability import Durability, with_default_strict
+from clussvc.replication.rules.exclusions import exclusions, has_modes
+from clussvc.replication.rules.sync_set import keeps_sync_set
+
+
+def data_nodes(config: Config, primary: Resource) -> int:
+    """Count the nodes that can hold the primary or a synchronous replica, whether they are up or down."""
+    replicas = replicas_of(config, primary)
+    if not replicas:
+        return 0
+    parent = config.groups[replicas[0].group].instance_of
+    assert parent is not None
+    excluded = exclusions(config, primary).keys() - {config.groups[primary.group].owned}
+    return min(len(set(possible_nodes(config, parent)) - excluded), len(replicas))
+
+
+def with_strictness(config: Config, resource: Resource, values: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+    """Return the properties of a resource, with the default of ``Strict`` if it is a primary with a synchronous set."""
+    if not has_modes(config, resource) or not keeps_sync_set(config, resource) or uses_scores(config, resource):
+        return dict(values)
+    return with_default_strict(values, data_nodes(config, resource))
+
+
+def durability_of(config: Config, primary: Resource) -> Durability:
+    """Return the mode that applies to a primary resource."""
+    return Durability.of(with_strictness(config, primary, primary.private))
+
+
+def missing_strict_replicas(config: Config, primary: Resource) -> int:
+    """Return how many more replicas must be in sync before an online primary in strict mode acknowledges commits."""
+    if not primary.in_step:
+        return 0
+    return max(durability_of(config, primary).minimum - (len(primary.in_step) - 1), 0)
