@@ -139,7 +139,7 @@ def clear_failures(name: str) -> None:
     """Forget the node's recent pauses, lease losses and crashes, and those that all nodes shared."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risky=True)
 def evict(name: str) -> None:
     """Evict a node that is down. The coordinator removes its vote first."""
 

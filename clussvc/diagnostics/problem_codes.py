@@ -74,6 +74,7 @@ GROUPS: Final = {
     "move-loses-data stop-loses-data": "A resource has data that a move or a stop would lose, so that needs `--force`.",
     "data-lost": "A resource was moved or started without its newest data, and nobody has cleared that yet.",
     "resource-warning": "A resource reports any other warning.",
+    "data-comparison": "No replica is promoted, because the data of a node are unknown, or the copies have diverged.",
     "promotion-delayed": "A promotion waits until the replica has applied what it has received.",
     "replica-unreachable": "A replica runs, but cannot take over because a new connection to it fails.",
     "mount-missing": "A resource waits for a mount point that it requires, or that had its data.",

@@ -36,6 +36,7 @@ from clussvc.global_update.instances import resource_instances
 from clussvc.groups.owner.deleted import predecessor
 from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summary, resource_summary
 from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait_of
+from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.failures import (
     IGNORED_FAILURE,
@@ -169,6 +170,8 @@ def _held_by_constraint(config: Config, group: Group, *, starting: bool) -> Prog
     if (stranded := stranded_reason(config, group)) and (group.move is not None or is_wanted(config, group)):
         why = f"Group '{group.name}' has no node to run on: {stranded}. It gets one by itself once that changes."
         return Progress(stage=Stage.FAILED, why=why)
+    if stalled := stalled_comparison(config, group):
+        return Progress(stage=Stage.FAILED, why=f"Group '{group.name}' cannot start yet: {'. '.join(stalled)}")
     for resource in config.resources_of(group.id) if config.deleted else ():
         is_due = resource.persistent_state and resource.state is ResourceState.OFFLINE
         if is_due and (deleted := predecessor(config, resource)) is not None:

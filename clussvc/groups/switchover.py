@@ -4,6 +4,7 @@
 - A replica with broken replication is not the target of a move.
 - A restarted replica yields to those that kept running, unless it has shown that it has their data.
 - A replica that may have lost acknowledged commits in a restart is not promoted until it has caught up.
+- Without a record of the newest data, all replicas are compared first (:mod:`.data_comparison`).
 
 A replica without a report, such as one on a node of release 0.3.0, is not restricted.
 """
@@ -18,6 +19,7 @@ from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.global_update.updates import Batch, SetNodeAttributes
+from clussvc.groups.data_comparison import comparison_of, data_report
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.clone_state import member_attribute, primary_attribute
@@ -32,6 +34,8 @@ from clussvc.model.resources.switchover import (
     encode_record,
 )
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
+from clussvc.model.suggestions import advice
+from clussvc.replication.rules.comparison import Comparison
 from clussvc.replication.rules.sync_set import last_primary
 
 _FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
@@ -105,6 +109,11 @@ def data_obstacle(
     group = config.groups[primary.group]
     if primary.state in _SERVING and not promoting:
         return broken_replication(config, primary, node) if node != group.owned and not _has_failed(group) else None
+    if (comparison := comparison_of(config, primary)) is not None:
+        chosen, final = _final_position(config, primary)
+        if not final.forced:
+            return comparison.obstacle(config.node_name(node)) or None
+        return None if chosen == node else f"an administrator forced {config.node_name(chosen)} to become the primary"
     report = _records(config, primary, ReplicaReport).get(node)
     if report is not None and report.unproven and not report.starting and not is_forced(config, primary, node):
         return f"the replica on {config.node_name(node)} was restarted, and may lack commits that it had acknowledged"
@@ -170,6 +179,37 @@ def forced_position(config: Config, primary: Resource, forced: NodeId) -> Batch:
     return Batch(updates=tuple(updates), whole=True)
 
 
+def open_comparison(config: Config, primary: Resource) -> Comparison | None:
+    """Return the comparison on which the next promotion depends. An administrator's choice overrules it."""
+    comparison = comparison_of(config, primary)
+    return None if comparison is None or _final_position(config, primary)[1].forced else comparison
+
+
+def stalled_comparison(config: Config, group: Group) -> tuple[str, str] | None:
+    """Return the cause and the next step if the group's primary waits for a comparison that cannot end by itself."""
+    if group.owned is None or group.move is not None:
+        return None
+    owner = config.node_name(group.owned)
+    for primary in config.resources_of(group.id):
+        comparison = open_comparison(config, primary) if primary.state is ResourceState.ONLINE_PENDING else None
+        if comparison is not None and comparison.delay(owner) and (comparison.is_stalled or not comparison.awaited):
+            return f"{primary.name} waits for {comparison.delay(owner)}", _next_step(group, primary, comparison, owner)
+    return None
+
+
+def _next_step(group: Group, primary: Resource, comparison: Comparison, owner: str) -> str:
+    """Return the remedy for a stalled comparison. It never suggests data that are known to be old."""
+    node = owner if owner in comparison.newest else next(iter(comparison.newest), "NODE")
+    if comparison.awaited:
+        nodes = ", ".join(comparison.awaited)
+        intro = f"Bring up the replica on {nodes}. Only if that is impossible, give up any newer data there:"
+    elif not comparison.newest:
+        intro = "Choose the node whose data are to continue. Those of the others are kept:"
+    else:
+        return advice(f"Let the group run on {node}, and move it there:", "group move", group=group.name, node=node)
+    return advice(intro, "resource promote", {"force": True}, resource=primary.name, node=node)
+
+
 # --- Demotion ---------------------------------------------------------------------------------------------------------
 
 
@@ -215,6 +255,7 @@ def primary_view(
     }
     target = group.move.to if group.move else None
     is_proven = target is not None and target in reports and reports[target].reached_term == primary.term
+    comparison = open_comparison(config, primary)
     return PrimaryView(
         attribute=member_attribute(primary.id),
         term=primary.term,
@@ -225,6 +266,7 @@ def primary_view(
         record_attribute=primary_attribute(primary.id),
         successor=config.node_name(target) if is_proven and target not in primary.in_step else "",
         has_sync_set=bool(primary.in_step) and not uses_scores(config, primary),
+        delay=comparison.delay(config.node_name(node)) if comparison else "",
     )
 
 
@@ -233,7 +275,8 @@ def replica_view(config: Config, primary: Resource, node: NodeId) -> ReplicaView
     source, final = _final_position(config, primary)
     reports = _records(config, primary, ReplicaReport)
     own = reports.pop(node, None)
-    last_node, last = last_primary(config, primary)
+    comparison = comparison_of(config, primary)
+    last_node, last = last_primary(config, primary) if comparison is None else (None, None)
     demoted = _records(config, primary, FinalPosition).get(node) if last_node == node else None
     if last is not None and demoted is not None and demoted.term == last.term and demoted.position:
         last = replace(last, position=demoted.position)
@@ -257,4 +300,8 @@ def replica_view(config: Config, primary: Resource, node: NodeId) -> ReplicaView
         unproven=unproven,
         proofs=proofs,
         is_serving=primary.state in _SERVING and config.groups[primary.group].owned == node,
+        is_compared=comparison is not None,
+        data_attribute=primary_attribute(primary.id),
+        data_report=data_report(primary, config.nodes[node]),
+        compared_positions=tuple(comparison.positions.values()) if comparison else (),
     )

@@ -21,6 +21,7 @@ from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOADED_ON_REQUEST, reload_warning
+from clussvc.monitor.calls.data_reporter import report_start
 from clussvc.monitor.calls.replica_reporter import new_reporter
 from clussvc.monitor.calls.workers import Call, CallAborted, CallKind, CallPool
 from clussvc.monitor.checkpoints import CheckpointManager
@@ -143,6 +144,7 @@ class EntryPoints:
         volume = data_volume(slot)
         if volume is not None:
             volume.await_mount()
+        report_start(slot)
         instance.online()
         if not _has_started(slot, instance):
             unexplained = "online succeeded, but is_alive returned false immediately afterwards"

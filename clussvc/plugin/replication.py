@@ -10,7 +10,7 @@ from clussvc.replication.rules.modes import MODE_PROPERTIES, NODE_PROPERTIES
 from clussvc.replication.rules.replica_lag import Observation, ReplicaConnection
 from clussvc.replication.sdk.keeper import SyncSetKeeper, recorded_set
 from clussvc.replication.sdk.kept_data import KeptData, delete_kept, list_kept, make_room, new_label, set_aside
-from clussvc.replication.sdk.switchover import Demotion, is_in_sync, require_current_data
+from clussvc.replication.sdk.switchover import Demotion, begin_term, is_in_sync, require_current_data
 from clussvc.resources.types.base import Copies
 from clussvc.resources.types.leadership import Leadership, Promotion
 
@@ -36,6 +36,7 @@ __all__ = [
     "Restored",
     "SyncSet",
     "SyncSetKeeper",
+    "begin_term",
     "default_restore_tests",
     "delete_kept",
     "is_in_sync",

@@ -166,4 +166,4 @@ def test_nobody_is_told_to_start_a_node_that_runs(config, fault, remedy):
 
 
 def test_the_default_mode_does_not_read_as_the_state_of_the_replicas(config):
-    assert line(assessed(config)).endswith("; synchronous (waits for the in-sync replicas)")
+    assert line(assessed(config)).endswith("; synchronous (waits for the in-sync replicas, strict)")

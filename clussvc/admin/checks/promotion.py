@@ -8,6 +8,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.updates import Batch, ForcePrimary, MoveGroup, Update
+from clussvc.groups.data_comparison import needs_comparison
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.promotion import is_leadership, promotion_obstacle, worse_candidates
@@ -45,7 +46,8 @@ def force_update(config: Config, primary: Resource, node: NodeId) -> Update:
     """Return the update for a forced promotion. ForcePrimary applies only to synchronous sets and OCF agents."""
     is_script = not primary.in_step and not uses_scores(config, primary)
     waits = (primary.term or primary.persistent_state) and primary.state is not ResourceState.ONLINE
-    if is_script and waits and node in running_reports(config, primary):
+    is_compared = primary.state is not ResourceState.ONLINE and needs_comparison(config, primary)
+    if is_compared or (is_script and waits and node in running_reports(config, primary)):
         return forced_position(config, primary, node)
     return ForcePrimary(resource=primary.id, node=node)
 

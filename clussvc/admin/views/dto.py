@@ -20,7 +20,7 @@ from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
-from clussvc.groups.switchover import last_reports
+from clussvc.groups.switchover import last_reports, open_comparison
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.aliases import aliases_of
@@ -301,6 +301,10 @@ def _add_replication(row: ResourceRow, config: Config, resource: Resource) -> No
         row["read_quorum"] = history.read_quorum
     if history and history.awaited:
         row["awaited"] = list(history.awaited)
+    if (comparison := open_comparison(config, resource)) is not None:
+        row["newest"] = list(comparison.newest)
+        if comparison.awaited:
+            row["awaited"] = list(comparison.awaited)
 
 
 def type_of(info: TypeDeclaration) -> TypeRow:

@@ -150,6 +150,7 @@ class ResourceRow(_Stateful):
     position: NotRequired[Encoded[WalPosition]]
     read_quorum: NotRequired[int]
     awaited: NotRequired[list[str]]
+    newest: NotRequired[list[str]]
     unproven: NotRequired[list[str]]
 
 

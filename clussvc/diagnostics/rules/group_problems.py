@@ -23,6 +23,7 @@ from clussvc.groups.planning.failover_delay import describe_wait, remaining_dela
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
+from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -240,6 +241,9 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     if group.owned is None and (blocked := _why_no_owner(snapshot, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
+    if (stalled := stalled_comparison(config, group)) is not None:
+        summary, (cause, step) = f"{name} does not know its newest data", stalled
+        return problem(code="data-comparison", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     if describe_wait(config, group):
         return _awaiting_owner(snapshot, group)
     if (waiting := waiting_problem(snapshot, group)) is not None:

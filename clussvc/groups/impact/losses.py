@@ -1,4 +1,4 @@
-"""Warnings about data and redundancy that an operation would lose. None of them needs a confirmation."""
+"""Warnings about data and redundancy that an operation would lose. The loss of commits needs a confirmation."""
 
 from __future__ import annotations
 
@@ -7,17 +7,23 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.object_values import PRIVATE, secrets_of
 from clussvc.groups.impact.forecast import Forecast
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.placement import constraining_resources, rejection
 from clussvc.groups.reporting.what_if import quorum_outlook
-from clussvc.groups.switchover import running_reports
+from clussvc.groups.switchover import open_comparison, running_reports
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import abbreviated
+from clussvc.replication.rules.exclusions import exclusions
+from clussvc.replication.rules.possible_owners import impossible_owners
+from clussvc.replication.rules.strictness import durability_of
+from clussvc.replication.rules.sync_set import keeps_up, last_primary
 
 NAMES_MAX: Final = 10
 
@@ -44,10 +50,66 @@ def lost_data(before: Config, after: Config) -> Iterator[Caution]:
     if secrets:
         yield Caution(code="data-lost", text=f"Only a backup could restore these secrets: {listed(secrets)}.")
     for resource in before.resources.values():
-        if resource.in_step and resource.id in after.resources and not after.nodes.keys() & resource.in_step:
-            nodes = listed(map(before.node_name, resource.in_step))
-            text = f"Only {nodes} has every commit of {resource.name}; the other replicas may lack the newest ones."
-            yield Caution(code="data-lost", text=text)
+        if resource.id in after.resources and (text := _lost_commits(before, after, resource)):
+            yield Caution(code="data-lost", text=text, risky=True)
+
+
+def _lost_commits(before: Config, after: Config, primary: Resource) -> str:
+    """Describe the loss if the nodes that have the newest data of a resource would no longer count."""
+    later = after.resources[primary.id]
+    comparison = None if primary.state is ResourceState.ONLINE else open_comparison(before, primary)
+    if comparison is not None:
+        # A node that has never run this replica may well be unable to, as when possible owners are first set.
+        unknown = [name for name in comparison.awaited if primary.persistent_state or not _is_up(before, name)]
+        staying = {after.node_name(node) for node in _replica_nodes(after, later)}
+        holders = comparison.newest if comparison.has_data and staying.isdisjoint(comparison.newest) else ()
+        diverged = () if comparison.newest else comparison.positions
+        leaving = [name for name in dict.fromkeys((*unknown, *holders, *diverged)) if name not in staying]
+        return f"{listed(leaving)} may have the newest data of {primary.name}, which would be lost." if leaving else ""
+    if not primary.in_step or uses_scores(before, primary):
+        return ""
+    last_node, _ = last_primary(before, primary)
+    if _has_all_commits(before, primary, last_node) and not _has_all_commits(after, later, last_node):
+        removed = [node for node in primary.in_step if node not in _possible_primaries(after, later)]
+        nodes = listed(map(before.node_name, removed or primary.in_step))
+        return (
+            f"Only {nodes} is known to have every commit of {primary.name}. It would stay down until you promote"
+            " another node by force, which loses the newest commits."
+        )
+    return ""
+
+
+def _is_up(config: Config, name: str) -> bool:
+    node = config.node_named(name)
+    return node is not None and node.up
+
+
+def _replica_nodes(config: Config, primary: Resource) -> set[NodeId]:
+    """Return the machines that may hold the resource's data."""
+    replicas = replicas_of(config, primary)
+    parent = config.groups[replicas[0].group].instance_of if replicas else None
+    nodes = config.nodes if parent is None else possible_nodes(config, parent)
+    return {node for node in nodes if not config.nodes[node].vacant}
+
+
+def _possible_primaries(config: Config, primary: Resource) -> set[NodeId]:
+    return _replica_nodes(config, primary) - impossible_owners(config, primary)
+
+
+def _has_all_commits(config: Config, primary: Resource, last_node: NodeId | None) -> bool:
+    """Return whether the nodes that may become the primary have every commit, once they are all up.
+
+    With a recorded ``last_node``, any other replica may lose commits in a restart, and counts only while it runs.
+    """
+    able = {node for node in _possible_primaries(config, primary) if keeps_up(config, primary, node)}
+    if primary.state is ResourceState.ONLINE and config.groups[primary.group].owned in able:
+        return True
+    if primary.history is not None and primary.history.read_quorum > 1:
+        return bool(able) and len(_replica_nodes(config, primary) & {*primary.in_step}) >= primary.history.read_quorum
+    if last_node is None:
+        return bool(able)
+    reports = running_reports(config, primary)
+    return any(node == last_node or (node in reports and not reports[node].unproven) for node in able)
 
 
 def doubtful_switchovers(config: Config, arrivals: Mapping[GroupId, NodeId]) -> Iterator[Caution]:
@@ -80,9 +142,30 @@ def lost_redundancy(before: Config, after: Config, now: Forecast, then: Forecast
         if count < had[parent]:
             text = f"Group {after.groups[parent].name} would run on {count} instead of {had[parent]} nodes."
             yield Caution(code="redundancy-lost", text=text)
+    yield from _weaker_commits(before, after, now, then)
     fenced = {node for node in before.nodes if fence_levels(before, node) and not fence_levels(after, node)}
     if unfenced := [each.name for each in after.nodes.values() if each.id in fenced]:
         yield Caution(code="redundancy-lost", text=f"No fence device would be left for {listed(unfenced)}.")
+
+
+def _weaker_commits(before: Config, after: Config, now: Forecast, then: Forecast) -> Iterator[Caution]:
+    """Warn about databases whose commits would block, or would no longer need a replica by default."""
+    for primary in after.resources.values():
+        earlier = before.resources.get(primary.id)
+        if earlier is None or not primary.in_step:
+            continue
+        if _blocks_commits(after, primary, then) and not _blocks_commits(before, earlier, now):
+            text = f"{primary.name} would acknowledge no commits until another of its replicas runs."
+            yield Caution(code="commits-blocked", text=text)
+        if durability_of(before, earlier).is_strict_by_default and not durability_of(after, primary).strict:
+            text = f"{primary.name} would acknowledge commits that only one machine has, while no replica is in sync."
+            yield Caution(code="redundancy-lost", text=text)
+
+
+def _blocks_commits(config: Config, primary: Resource, found: Forecast) -> bool:
+    running = {found.owners[replica.group] for replica in replicas_of(config, primary) if replica.id in found.running}
+    others = running - exclusions(config, primary).keys() - {found.owners.get(primary.group)}
+    return primary.id in found.running and len(others) < durability_of(config, primary).minimum
 
 
 def _needed_for_quorum(config: Config) -> list[str]:

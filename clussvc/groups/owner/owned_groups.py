@@ -64,6 +64,7 @@ from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
 from clussvc.replication.rules.exclusions import exclusions, has_modes
+from clussvc.replication.rules.strictness import with_strictness
 from clussvc.resource_manager.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
 from clussvc.resource_manager.known_types import find_type, has_capability, type_of
@@ -785,7 +786,7 @@ class OwnedGroups:
             node_name=config.node_name(self._node),
             instance=config.groups[resource.group].instance,
             base_name=config.resources[resource.instance_of].name if resource.instance_of is not None else "",
-            private=with_dirsync(config, resource, private),
+            private=with_dirsync(config, resource, with_strictness(config, resource, private)),
             looks_alive_interval_ms=looks_alive_ms,
             is_alive_interval_ms=is_alive_ms,
             pending_timeout_ms=resource.pending_timeout_ms,

@@ -115,7 +115,7 @@ def promotion_attribute(resource: str) -> str:
 
 
 def primary_attribute(resource: str) -> str:
-    """Return the name of the permanent attribute that holds the PrimaryRecord of a primary resource."""
+    """Return the name of a primary resource's permanent PrimaryRecord, and of its replicas' transient DataReport."""
     return f"{INTERNAL_PREFIX}primary-{resource}"
 
 

@@ -85,10 +85,23 @@ class PrimaryRecord:
     """The nodes whose replicas keep up, and are out of sync only because of the limit."""
 
 
-Record = TypeVar("Record", FinalPosition, ReplicaReport, PrimaryRecord)
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DataReport:
+    """What a replica reports while the data of all replicas are compared. It is a transient attribute."""
+
+    is_empty: bool = False
+    is_settled: bool = False
+    """Whether it has applied everything on its disk, so that ``position`` is final."""
+    position: str = ""
+    has: tuple[str, ...] = ()
+    """The digests of the other replicas' positions that it has."""
+    lacks: tuple[str, ...] = ()
 
 
-def encode_record(record: FinalPosition | ReplicaReport | PrimaryRecord) -> str:
+Record = TypeVar("Record", FinalPosition, ReplicaReport, PrimaryRecord, DataReport)
+
+
+def encode_record(record: FinalPosition | ReplicaReport | PrimaryRecord | DataReport) -> str:
     """Return the value of the attribute."""
     given = {name: value for name, value in asdict(record).items() if value}
     return json.dumps(given, ensure_ascii=False, separators=(",", ":"))
@@ -133,6 +146,11 @@ class ReplicaView:
     is_promotion_delayed: bool = False
     is_serving: bool = False
     """Whether the primary resource is online or stopping on this node."""
+    is_compared: bool = False
+    """Whether the next promotion needs a DataReport."""
+    data_attribute: str = ""
+    data_report: DataReport | None = None
+    compared_positions: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -154,3 +172,5 @@ class PrimaryView:
     successor: str = ""
     """The target of the move, if it is out of sync but has the final position."""
     has_sync_set: bool = False
+    delay: str = ""
+    """What the comparison of the replicas waits for before this node can be promoted."""

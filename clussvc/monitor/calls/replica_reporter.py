@@ -15,8 +15,15 @@ from clussvc import masking
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import Primary
-from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PROBLEM_LENGTH_MAX, ReplicaReport, ReplicaView
+from clussvc.model.resources.switchover import (
+    POSITION_LENGTH_MAX,
+    PROBLEM_LENGTH_MAX,
+    DataReport,
+    ReplicaReport,
+    ReplicaView,
+)
 from clussvc.model.states import ResourceState
+from clussvc.monitor.calls.data_reporter import survey_data
 from clussvc.monitor.calls.takeover_check import TakeoverCheck
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.replication.replica_type import ReplicaType
@@ -52,6 +59,7 @@ class ReplicaReporter:
         self._query_lock, self._entry_lock = slot.query_lock, slot.entry_lock
         self._link = SwitchoverLink(instance.resource, ReplicaView)
         self._report = ReplicaReport()
+        self._data_report = DataReport()
         self._takeover = TakeoverCheck(instance)
         self._check_due_ms = 0
         self._problem_since: tuple[Primary, int] | None = None
@@ -88,6 +96,7 @@ class ReplicaReporter:
                 covers = tuple(node for node, position in view.positions.items() if self._has(position))
                 self._report = replace(self._report, covers=covers)
                 self._link.write(view, self._report)
+                self._write_data_report(view)
         self._slot.is_reporting = True
         threading.Thread(target=self._run, name="replica report", daemon=True).start()
 
@@ -110,8 +119,14 @@ class ReplicaReporter:
                 wait_ms = self._step(view)
                 if self._runs and self._report != view.recorded:
                     self._link.write(view, self._report)
+                self._write_data_report(view)
             except ClusterError:
                 time.sleep(RECHECK_INTERVAL_MS / 1000)
+
+    def _write_data_report(self, view: ReplicaView) -> None:
+        is_wanted = view.is_compared and self._report.has_positions
+        if self._runs and is_wanted and self._data_report != view.data_report:
+            self._link.write_data_report(view, self._data_report)
 
     def _step(self, view: ReplicaView) -> int:
         """Update the report, and return the time until the next step."""
@@ -127,11 +142,20 @@ class ReplicaReporter:
                 is_comparing = view.final_position and self._report.reached_term != view.term
                 wait_ms = self._compare(view) if is_comparing else self._check_replication()
                 self._prove(view)
-                wait_ms = min(wait_ms, self._check_takeover(view))
+                wait_ms = min(wait_ms, self._check_takeover(view), self._survey_data(view))
                 is_proving = slot.is_unproven and self._proof is not None
                 return min(wait_ms, PROOF_RETRY_MS) if is_proving or not is_told else wait_ms
             finally:
                 self._entry_lock.release()
+
+    def _survey_data(self, view: ReplicaView) -> int:
+        """Take part in a comparison of all replicas, and return the time until the next step."""
+        slot = self._slot
+        if not view.is_compared or slot.is_primary or slot.spec.leader is not None:
+            self._data_report = DataReport()
+            return CHECK_INTERVAL_MS
+        self._data_report = self._query(partial(survey_data, self._instance, view), DataReport())
+        return CHECK_INTERVAL_MS if self._data_report.is_settled else PROOF_RETRY_MS
 
     def _check_takeover(self, view: ReplicaView) -> int:
         """Test a standby, and return the time until the next test. A primary has its own health checks."""

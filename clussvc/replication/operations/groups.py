@@ -73,7 +73,8 @@ def start_primary(run: Run, database: ReplicatedDatabase, node: str, has_new_dat
     run.progress(f"Starting {database.group} on {node}...")
     await_any(run, database, [node])
     instance = run.call(api.group.instance(database.replica_group, node))
-    request_start(run, instance)
+    # Without a synchronous set, the primary waits until all replicas have reported their data.
+    request_start(run, instance if database.names("in_sync") else database.replica_group)
     _wait(run, database, [node], lambda: _online(run, instance))
     if not database.primary_node:
         _confirm_again(run, database, has_new_data)

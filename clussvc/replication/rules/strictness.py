@@ -24,7 +24,9 @@ def data_nodes(config: Config, primary: Resource) -> int:
     return min(len(set(possible_nodes(config, parent)) - excluded), len(replicas))
 
 
-def with_strictness(config: Config, resource: Resource, values: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+def with_strictness(
+    config: Config, resource: Resource, values: Mapping[str, PropertyValue]
+) -> dict[str, PropertyValue]:
     """Return the properties of a resource, with the default of ``Strict`` if it is a primary with a synchronous set."""
     if not has_modes(config, resource) or not keeps_sync_set(config, resource) or uses_scores(config, resource):
         return dict(values)

@@ -91,8 +91,8 @@ class SyncSetProposals:
                 del self._pending[resource]
                 continue
             report = pending.report
-            ids = {node.name: node.id for node in config.nodes.values()}
-            nodes = None if report.nodes is None else tuple(ids[name] for name in report.nodes if name in ids)
+            named = filter(None, map(config.node_named, report.nodes or ()))
+            nodes = None if report.nodes is None else tuple(node.id for node in named)
             update = SetSyncSet(resource=resource, node=self._node, epoch=report.epoch, term=report.term, nodes=nodes)
             if config.level >= 2:
                 update = replace(update, timeline=report.timeline, read_quorum=report.read_quorum)

@@ -14,6 +14,7 @@ import msgspec
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import (
+    DataReport,
     FinalPosition,
     PrimaryRecord,
     PrimaryView,
@@ -31,6 +32,7 @@ ANSWER_TIMEOUT_MS: Final = 15_000
 """How long to wait for the reports of other replicas."""
 WAIT_STEP_MS: Final = 250
 """The longest time for which a waiting entry point cannot be aborted."""
+NO_LIMIT_MS: Final = 2**62
 
 View = TypeVar("View", PrimaryView, ReplicaView)
 
@@ -65,6 +67,11 @@ class SwitchoverLink(Generic[View]):
         """Store this node's record as a primary, and return after the commit."""
         link = ServiceLink(self._resource.run_folder.parent)
         link.request("set", "", "forever", view.record_attribute, encode_record(record), "0")
+
+    def write_data_report(self, view: ReplicaView, report: DataReport) -> None:
+        """Store the report of this node's replica, and return after the commit."""
+        link = ServiceLink(self._resource.run_folder.parent)
+        link.request("set", "", "reboot", view.data_attribute, encode_record(report), "0")
 
     def wait(self, condition: Callable[[View], bool], limit_ms: int = ANSWER_TIMEOUT_MS) -> View | None:
         """Return the view once it meets the condition, or after the limit."""
@@ -101,14 +108,36 @@ def begin_term(resource: Resource) -> Copies:
     return copies
 
 
+def await_comparison(resource: Resource) -> PrimaryView | None:
+    """Without a record of the newest data, wait until this node is known to have them, or all nodes to be empty.
+
+    Only an administrator ends the wait for a missing node. A failure would move the group, which cannot help.
+    """
+    link = SwitchoverLink(resource, PrimaryView)
+    view = link.view()
+    if view is None or not view.delay:
+        return view
+
+    def decided() -> list[PrimaryView | None]:
+        view = link.view(WAIT_STEP_MS)
+        if view is None or not view.delay:
+            return [view]
+        resource.report_waiting(view.delay)
+        return []
+
+    return resource.wait_until(decided, limit_ms=NO_LIMIT_MS, every_ms=2)[0]
+
+
 def require_current_data(resource: Resource, limit_ms: int) -> PrimaryView | None:
     """Wait until a promotion on this node loses no data. Raises ClusterError(``not-a-candidate``).
 
     Call this before the new term begins. The planner moves the group meanwhile if another node can be promoted.
     """
-    view = SwitchoverLink(resource, PrimaryView).wait(lambda view: not view.obstacle, limit_ms)
+    view = await_comparison(resource)
     if view is not None and view.obstacle:
-        raise refused_promotion(resource, view.obstacle)
+        view = SwitchoverLink(resource, PrimaryView).wait(lambda view: not (view.obstacle or view.delay), limit_ms)
+    if view is not None and (view.obstacle or view.delay):
+        raise refused_promotion(resource, view.obstacle or f"its promotion needs {view.delay}")
     return view
 
 

@@ -20,7 +20,7 @@ that acknowledges no commit, records this node as the last primary, and then mak
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar, Final
@@ -32,10 +32,19 @@ from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PrimaryRecor
 from clussvc.model.resources.traits import Capability
 from clussvc.replication.replica_type import ReplicaType
 from clussvc.replication.rules.durability import CommitRule
-from clussvc.replication.rules.modes import MODE_PROPERTIES, mode_problems
+from clussvc.replication.rules.modes import MODE_PROPERTIES, creation_notes, mode_problems
 from clussvc.replication.sdk.local_keeper import LocalKeeper
 from clussvc.replication.sdk.replay_wait import await_replay
-from clussvc.replication.sdk.switchover import Demotion, SwitchoverLink, begin_term, refused_promotion, require_current_data
+from clussvc.replication.sdk.switchover import (
+    Demotion,
+    SwitchoverLink,
+    await_comparison,
+    begin_term,
+    refused_promotion,
+    require_current_data,
+)
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
@@ -51,7 +60,7 @@ class Promotion:
     """The circumstances of a promotion."""
 
     first: bool
-    """No synchronous set is recorded yet, so the data on this node become those of the service."""
+    """No synchronous set is recorded. This node has the newest data, or no node has any, or it was forced."""
     forced: bool
     """An administrator has chosen this node, and accepts the loss of commits."""
 
@@ -93,6 +102,11 @@ class Leadership(ResourceType):
         """Refuse durability modes that contradict each other."""
         return mode_problems(values)
 
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Say what two data nodes cannot guarantee. The base type may promote replicas that keep no synchronous set."""
+        return () if cls is Leadership else creation_notes(change)
+
     def prepare_promotion(self, promotion: Promotion) -> None:
         """Prepare this node before the resource waits for its replica, for example by creating the first data."""
 
@@ -100,7 +114,7 @@ class Leadership(ResourceType):
         """Promote the replica in a new term, by which the other replicas learn that there is a new primary."""
         name = text_property(self.resource, self.info.leads)
         limit_s = int(text_property(self.resource, "CopyTimeout") or 30)
-        view = SwitchoverLink(self.resource, PrimaryView).view()
+        view = await_comparison(self.resource)
         self.prepare_promotion(Promotion(first=not (view and view.has_sync_set), forced=bool(view and view.forced)))
         replica = self._wait_for(lambda: self.resource.local_copy(name), limit_s, POLL_INTERVAL_MS)
         view = require_current_data(self.resource, limit_s * 1000)

@@ -461,7 +461,10 @@ def add_owner(session: Session, resource: str, node: str | None, all_: bool = Fa
 @argument("node", NODE)
 def remove_owner(session: Session, resource: str, node: str) -> Screen:
     """Remove a possible owner."""
-    session.change(api.resource.remove_owner(resource, node))
+    removal = api.resource.remove_owner(resource, node)
+    if not session.whatif:
+        session.assess([removal], only="data-lost")
+    session.change(removal)
     return owners(session, resource)
 
 
@@ -538,10 +541,11 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     if awaited and not session.confirmed:
         raise CommandFailed(
             Win32.INVALID_PARAMETER,
-            f"Quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if "
-            f"{node} is promoted. Start the replicas on those nodes if you can. If not, add {force}.",
+            f"{', '.join(awaited)} may have commits that {node} lacks, and no record shows whether that is so. They "
+            f"are lost if {node} is promoted. Start the replicas on those nodes if you can. If not, add {force}.",
             "may-lose-commits",
         )
+    _refuse_older(session, one, node)
     if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not session.confirmed:
         raise CommandFailed(
             Win32.INVALID_PARAMETER,
@@ -581,6 +585,20 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     return screen
 
 
+def _refuse_older(session: Session, primary: Mapping[str, Any], node: str) -> None:
+    """Require a confirmation for a replica that lacks data which the comparison has found on another node."""
+    newest = primary.get("newest")
+    if newest is None or session.confirmed or node.casefold() in (name.casefold() for name in newest):
+        return
+    remedy = f"Use {' or '.join(newest)}" if newest else "The copies have diverged, so compare them first"
+    raise CommandFailed(
+        Win32.INVALID_PARAMETER,
+        f"Another replica has commits that {node} lacks, which are lost if {node} is promoted. {remedy}. To accept the"
+        f" loss, add {session.option('force')}.",
+        "may-lose-commits",
+    )
+
+
 def _refuse_unproven(session: Session, primary: Mapping[str, Any], node: str) -> None:
     """Require a confirmation for a replica that is recorded as in sync, but may have lost commits in a restart."""
     doubtful = {name.casefold() for name in primary.get("unproven", ()) if name in primary["in_step"]}
@@ -599,17 +617,17 @@ def _position(position: Mapping[str, Any]) -> str:
 
 
 def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str], node: str) -> str:
-    """Describe the data loss according to the primary's last report, and resource a replica that has more data."""
+    """Describe the loss, and name a replica with more data. The primary may have committed after its last report."""
     known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
     chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
     if chosen is None:
         return " The amount is unknown."
     newest, best = known[0], next(each for each in known if each["node"] not in in_sync)
-    return (
-        f" That is everything since {render.utc(chosen['until_ms'])} UTC: at the primary's last report, "
-        f"{(newest['until_ms'] - chosen['until_ms']) / 1000:.0f} s and {newest['fitness'] - chosen['fitness']:,} "
-        "bytes."
-    ) + (f" The replica on {best['node']} has more." if best["fitness"] > chosen["fitness"] else "")
+    amount = "The amount is unknown."
+    if (size := newest["fitness"] - chosen["fitness"]) > 0:
+        amount = f"That is at least {size:,} bytes, and whatever the primary wrote after its last report."
+    better = f" The replica on {best['node']} has more." if best["fitness"] > chosen["fitness"] else ""
+    return f" It may lack everything since {render.utc(chosen['until_ms'])} UTC. {amount}{better}"
 
 
 common.declare_explain(RESOURCE, "Explain a resource's state.")

@@ -108,7 +108,7 @@ def test_the_group_waits_when_no_replica_is_in_sync(database):
     assert "may lack commits" in database.command("group", "SQL", "/explain")
 
     refused = other.cluster("res", "SQL Leader", f"/forceleader:{successor.name}")
-    assert refused.returncode and "everything since" in refused.stderr and " bytes." in refused.stderr
+    assert refused.returncode and "everything since" in refused.stderr and " bytes, " in refused.stderr
     database.command("res", "SQL Leader", f"/forceleader:{successor.name}", "/yes")
     database.boot(primary)
     database.settle()
@@ -207,7 +207,7 @@ def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
         "the status has the cause",
     )
     assert "f" != database.query(stale, "select pg_is_in_recovery()")
-    assert "Quorum was forced" in stale.cluster("res", "SQL Leader", f"/forceleader:{stale.name}").stderr
+    assert "may have commits that" in stale.cluster("res", "SQL Leader", f"/forceleader:{stale.name}").stderr
 
     for node in (other, primary):
         database.boot(node)

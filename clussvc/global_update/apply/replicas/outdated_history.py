@@ -3,6 +3,9 @@
 The synchronous set and the WAL position may then be outdated. Before a replica is promoted without /forceleader, every
 node that can have a replica must therefore report the end of its WAL. The recorded position advances to the newest
 report.
+
+A service whose positions only its type can compare loses its synchronous set instead. Its replicas are then compared
+as before a first promotion (:mod:`clussvc.groups.data_comparison`).
 """
 
 from __future__ import annotations
@@ -17,6 +20,8 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.resources.traits import Capability
+from clussvc.replication.rules.sync_set import last_primary
+from clussvc.resource_manager.data_risks import has_file_copies
 from clussvc.resource_manager.known_types import has_capability
 
 TIMELINE_LEAP: Final = 16
@@ -31,12 +36,19 @@ def await_positions(config: Config) -> Config:
             # Without a set, DRBD has to compare both disks before either is mounted.
             marked.append(replace(primary, in_step=(), history=None))
             continue
+        if config.level >= 5 and primary.in_step and _compares_without_set(config, primary):
+            marked.append(replace(primary, in_step=(), history=None))
+            continue
         if config.level < 2 or primary.history is None or uses_scores(config, primary):
             continue
         nodes = _replica_nodes(config, primary)
         history = replace(primary.history, awaited=nodes if len(nodes) > 1 else (), forced_start=primary.term + 1)
         marked.append(replace(primary, history=history))
     return with_resources(config, marked) if marked else config
+
+
+def _compares_without_set(config: Config, primary: Resource) -> bool:
+    return last_primary(config, primary)[1] is not None or has_file_copies(config, primary)
 
 
 def prefer_missing_nodes(config: Config, listed: frozenset[NodeId]) -> Config:
