@@ -1,5 +1,5 @@
 /*
- * A library that is preloaded into NFS-Ganesha, so that changes of directories are on disk before it replies.
+ * A library that is preloaded into NFS-Ganesha, so that changes of metadata are on disk before it replies.
  *
  * NFS requires that of a server, so clients never repeat such a request. Ganesha flushes only file
  * data, so a crash would undo creations, renames and deletions that it has acknowledged, and leave clients with stale
@@ -22,6 +22,8 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "durable_attributes.h"
 
 /* Flush the directory that contains `path`. Return 0, or -1 with errno. */
 static int

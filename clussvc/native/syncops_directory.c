@@ -1,5 +1,5 @@
 /*
- * A library that is preloaded into smbd, so that Samba's module syncops can flush subdirectories.
+ * A library that is preloaded into smbd, so that it flushes attributes, and its module syncops subdirectories.
  *
  * After a rename, a deletion or the creation of a directory, syncops flushes the parent, which it names with a trailing
  * slash. Samba 4.17 changes into that directory, checks that it is within the share, and then opens the empty name
@@ -13,6 +13,8 @@
 #include <stdarg.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "durable_attributes.h"
 
 int
 openat(int directory, const char *path, int flags, ...)

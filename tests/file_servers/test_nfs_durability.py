@@ -1,4 +1,4 @@
-"""A change of a directory that the NFS server has acknowledged is on the disk when the file system loses its cache."""
+"""A change of metadata that the NFS server has acknowledged is on the disk when the file system loses its cache."""
 
 import shutil
 
@@ -18,9 +18,16 @@ OPERATIONS = {
     "remove": (lambda nfs, top: nfs.remove(top, "old"), "test ! -e old"),
     "rename": (lambda nfs, top: nfs.request(14, top, "old", top, "new"), "test -e new -a ! -e old"),
     "link": (lambda nfs, top: nfs.request(15, nfs.lookup(top, "old"), top, "new"), "test -e new"),
+    "mode": (lambda nfs, top: set_attributes(nfs, top, 1, 0, 0, 0, 0, 0, 0), "test $(stat -c %a old) = 0"),
+    "size": (lambda nfs, top: set_attributes(nfs, top, 0, 0, 0, 1, 0, 9, 0, 0), "test -s old"),
+    "time": (lambda nfs, top: set_attributes(nfs, top, 0, 0, 0, 0, 0, 2, 7, 0), "test $(stat -c %Y old) = 7"),
 }
 """Requests of version 3, each with a shell command that succeeds if its effect is there."""
 PREPARE = "rm -rf new old drop; chmod 777 .; mkdir -m 733 drop; install -o 1000 /dev/null old; sync -f ."
+
+
+def set_attributes(nfs, top, *attributes):
+    nfs.request(2, nfs.lookup(top, "old"), *attributes, 0)
 
 
 @pytest.mark.parametrize("file_system", ["ext4", "xfs"])

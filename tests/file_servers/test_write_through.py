@@ -21,6 +21,8 @@ OPERATIONS = {
     "rename": ("rename old folder/new", "test -e folder/new -a ! -e old"),
     "delete": ("del old", "test ! -e old"),
     "rmdir": ("rmdir folder", "test ! -e folder"),
+    "times": ("utimes old -1 -1 2001:02:03-04:05:06 -1", "test $(date -r old +%Y) = 2001"),
+    "attribute": ("setmode old +h", "getfattr -n user.DOSATTRIB old"),
     "server-side copy": ("scopy old new", "cmp old new"),
 }
 """Commands of smbclient, each with a shell command that succeeds if its effect is there."""
@@ -58,19 +60,21 @@ def test_acknowledged_operations_survive_a_crash_by_default(site, file_system, f
     assert set() == lost_operations(site, file_system, directory, **features)
 
 
-@pytest.mark.parametrize(("option", "kept"), [("commit=600", False), ("commit=600,sync", True)])
-def test_a_changed_acl_survives_only_with_the_mount_option_sync(site, option, kept):  # noqa: F811
+@pytest.mark.parametrize(("windows_acls", "attribute"), [(1, "security.NTACL"), (0, "system.posix_acl_access")])
+@pytest.mark.parametrize("kept", [True, False])
+def test_a_changed_acl_survives_with_write_through(site, windows_acls, attribute, kept):  # noqa: F811
     image, point = site.disk / "image", site.disk / "data"
     site.run("mkfs.ext4", "-q", image, "32M")
     samba = Samba(site)
-    with mounted(site, point, "-o", f"loop,{option}", image):
+    with mounted(site, point, "-o", "loop,commit=600", image):
         site.run("sh", "-ec", f"cd {point}; install -o {USER} /dev/null old; sync -f .")
-        share = samba.share("data", Path="data", WindowsAcls=1)
-        site.run("smbcacls", f"//{FIRST}/data", "old", "-U", f"{USER}%{USER}", "--add", "ACL:Everyone:DENIED/0/D")
+        share = samba.share("data", Path="data", WindowsAcls=windows_acls, WriteThrough=int(kept))
+        entry = "ACL:S-1-22-1-4321:ALLOWED/0/READ"
+        site.run("smbcacls", f"//{FIRST}/data", "old", "-U", f"{USER}%{USER}", "--add", entry)
         crash(site, point)
         site.kill(share)
     with mounted(site, point, "-o", "loop", image):
-        assert kept == ("security.NTACL" in site.run("getfattr", "-m", "-", point / "old"))
+        assert kept == (attribute in site.run("getfattr", "-m", "-", point / "old"))
 
 
 @pytest.mark.parametrize("file_system", ["ext4", "xfs"])

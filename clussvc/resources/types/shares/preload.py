@@ -13,6 +13,8 @@ RPCBIND_REDIRECT: Final = "clussvc.native._rpcbind_redirect"
 SYNCOPS_DIRECTORY: Final = "clussvc.native._syncops_directory"
 FLUSHES_VARIABLE: Final = "CLUSSVC_FLUSHES_FILE"
 """Names a file that DURABLE_METADATA creates once Ganesha's backend is bound to its functions."""
+UNFLUSHED_FILE: Final = "unflushed"
+"""The file in a server's run directory that lists the shared directories in which attributes are not flushed."""
 
 
 def missing_libraries(names: Sequence[str]) -> list[str]:
@@ -29,7 +31,11 @@ def environment(names: Sequence[str], directory: Path) -> dict[str, str]:
         link.unlink(missing_ok=True)
         link.symlink_to(path)
     (directory / "flushes").unlink(missing_ok=True)
-    return {"LD_PRELOAD": ":".join(map(str, links)), FLUSHES_VARIABLE: str(directory / "flushes")}
+    return {
+        "LD_PRELOAD": ":".join(map(str, links)),
+        FLUSHES_VARIABLE: str(directory / "flushes"),
+        "CLUSSVC_UNFLUSHED_FILE": str(directory / UNFLUSHED_FILE),
+    }
 
 
 def ineffective(names: Sequence[str], directory: Path, pid: int) -> list[str]:

@@ -24,7 +24,7 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.linux.wakeup import Wakeup
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.shares import smb_names
+from clussvc.resources.types.shares import preload, smb_names
 from clussvc.resources.types.shares.smb_options.lines import server_text
 from clussvc.resources.types.shares.smb_options.properties import Values
 
@@ -262,8 +262,19 @@ class ShareTable:
                 chosen.setdefault(name.casefold(), (name, text))
         served = dict(chosen.values())
         head = (self._directory / "global").read_text() + server_text(self._read_options(), served.values())
+        self._write_unflushed(served)
         replace_file(self._settings, "".join([head, *served.values()]).encode(), mode=0o600)
         self._served = served
+
+    def _write_unflushed(self, served: Sections) -> None:
+        """List the directories that only shares without WriteThrough serve, for the preloaded library."""
+        paths = {setting(text, "path") for text in served.values()}
+        paths -= {setting(text, "path") for text in served.values() if setting(text, "sync always") != "no"}
+        file = self._directory / preload.UNFLUSHED_FILE
+        if paths:
+            replace_file(file, "".join(f"{path}\n" for path in sorted(paths)).encode(), mode=0o600)
+        else:
+            file.unlink(missing_ok=True)
 
 
 table_of: Final = functools.lru_cache(TABLES_MAX)(ShareTable)
