@@ -157,7 +157,9 @@ class SmbServer:
             remedy = "allow LD_PRELOAD for it; under AppArmor, add the rules that 'cluster validate' prints"
             problems = [f"smbd has not loaded {preload.SYNCOPS_DIRECTORY}: {remedy}"]
         for problem in problems:
-            resource.log_warning(f"only dirsync flushes the subdirectories of shares, and nothing ACLs, because {problem}")
+            resource.log_warning(
+                f"only dirsync flushes the subdirectories of shares, and nothing ACLs, because {problem}"
+            )
         if member is not None:
             member.start_winbindd()
 
