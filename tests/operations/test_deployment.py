@@ -14,7 +14,7 @@ from clussvc.model.resources.deployments import REVISIONS_KEPT, Revision, trimme
 from clussvc.operations.cluster import Failed
 from tests.operations.harness import World
 from tests.operations.scenarios.deployment import FARM, Deployed, Releases, program, web
-from tests.operations.scenarios.rolling_restart import Replicas
+from tests.operations.scenarios.rolling_restart import Replicas, StayingPrimary
 
 pytestmark = pytest.mark.suite("exhaustive")
 
@@ -468,6 +468,16 @@ def test_a_primary_moves_only_if_its_replica_has_to_restart(name, value, moves):
 
     assert row["status"] == "succeeded"
     assert moves == (world.send(api.group.status("SQL"))[0]["node"] != "NODE1")
+
+
+def test_a_primary_whose_move_would_lose_data_restarts_on_its_node():
+    world = StayingPrimary()
+
+    start = api.deployment.set_properties("SQL Replica", [], [assigned("KeepMB", "2048")], 0)
+    row = world.finish(world.send(start)["number"])
+
+    (group,) = world.send(api.group.status("SQL"))
+    assert ("succeeded", "NODE1", "Online") == (row["status"], group["node"], group["state"])
 
 
 def test_a_check_without_a_dependency_may_fail_while_the_server_starts():

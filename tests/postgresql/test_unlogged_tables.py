@@ -19,7 +19,6 @@ def test_unlogged_rows_survive_restarts_and_a_move_needs_consent(directory):
         primary, other, _ = roles(database)
         sql(primary, "create unlogged table cache as select generate_series(1, 1000) as n")
         wait_until(lambda: "postgres.public.cache" in primary.cluster("status").stdout, "status names the table")
-        assert 1 == primary.cluster("status").stdout.count("postgres.public.cache")
 
         def check_rows():
             database.settle()
@@ -27,8 +26,14 @@ def test_unlogged_rows_survive_restarts_and_a_move_needs_consent(directory):
             assert "1000" == sql(primary, ROWS)
             assert "public.cache" in run(primary, "group", "move", "SQL", other.name, status=1)
 
+        check_rows()
         run(primary, "resource", "restart", "SQL Leader")
         check_rows()
+        run(primary, "resource", "restart", "SQL Copy")
+        check_rows()
+        run(primary, "deploy", "set", "SQL Copy", "Settings.shared_buffers=64MB", "--min-healthy", "1s")
+        check_rows()
+        assert "64MB" == sql(primary, "show shared_buffers")
         for words in (("stop", "SQL"), ("stop", "SQL Copies"), ("start", "SQL Copies"), ("start", "SQL")):
             run(primary, "group", *words)
         check_rows()

@@ -168,7 +168,7 @@ def _switchover_notes(by_group: Instances) -> Iterator[str]:
         if users:
             yield (
                 f"A change that the servers cannot reload causes a switchover of {' and '.join(users)}, or a restart "
-                "of the primary on its node if it lowers a limit such as max_connections."
+                "of the primary on its node if it lowers a limit such as max_connections, or if a move would lose data."
             )
 
 

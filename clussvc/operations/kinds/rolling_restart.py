@@ -92,6 +92,8 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         changed = ", ".join(joint[0]["properties"])
         risks.append(f"'{row['name']}' will not serve until all other hosts have restarted to apply {changed}.")
     demands = _demands(cluster, row, instances) if instances else {}
+    users = [user for instance in instances for user in instance["move_first"]]
+    staying = [user for user in users if cluster.is_preview and replicas.must_stay(cluster, user)]
     for instance in instances:
         name = names[instance["group"]]
         planned = {"group": instance["group"], "node": instance["node"], "kind": kind, "name": name, "parent": parent}
@@ -100,7 +102,7 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         for user in instance["move_first"]:
             cluster.lock("group", user)
         if cluster.is_preview:
-            own = [*(replicas.move_away(cluster, user) for user in instance["move_first"]), _restart_of(kind, name)]
+            own = [*(_make_way(cluster, user, staying) for user in instance["move_first"]), _restart_of(kind, name)]
             changes += own
             risks += _risks(_cautions(cluster, own))
     return Plan(
@@ -108,9 +110,14 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         steps=steps,
         risks=[*dict.fromkeys(risks)],
         warnings=_last_host_warnings(instances),
-        notes=notes + _preview_notes(instances),
+        notes=notes + _preview_notes(instances, staying),
         changes=changes,
     )
+
+
+def _make_way(cluster: Planner, user: str, staying: Sequence[str]) -> Change:
+    """Return what the restart of an instance does to a group that needs it."""
+    return api.group.restart(user) if user in staying else replicas.move_away(cluster, user)
 
 
 def _demands(cluster: Planner, row: Row, instances: Sequence[Row]) -> dict[str, Any]:
@@ -166,7 +173,7 @@ def _last_host_warnings(instances: Sequence[Row]) -> list[str]:
     ]
 
 
-def _preview_notes(instances: Sequence[Row]) -> list[str]:
+def _preview_notes(instances: Sequence[Row], staying: Sequence[str]) -> list[str]:
     """Say in what a real rolling restart can differ from its preview."""
     if not instances[1:]:
         return []
@@ -176,7 +183,8 @@ def _preview_notes(instances: Sequence[Row]) -> list[str]:
         for instance in instances
         if not instance["online"]
     ]
-    users = dict.fromkeys(user for instance in instances for user in instance["move_first"])
+    notes += [f"{user} would stop meanwhile and stay on its node, because a move would lose data." for user in staying]
+    users = dict.fromkeys(user for instance in instances for user in instance["move_first"] if user not in staying)
     if users:
         notes.append(
             f"The real targets of {', '.join(users)} can differ: each is chosen just before the move, from the "

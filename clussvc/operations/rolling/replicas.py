@@ -1,4 +1,7 @@
-"""What the restart of an instance with a replica needs: its primary moves away first, and it must catch up."""
+"""What the restart of an instance with a replica needs: its primary moves away first, and it must catch up.
+
+A primary whose move would lose data stays on its node, and is stopped during the restart.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +11,9 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.model.resources.data_risks import DATA_LOST
 from clussvc.operations import waits
-from clussvc.operations.cluster import Cluster, Outcome, WaitState
+from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.rolling.instances import Instance, instances_of
 from clussvc.operations.rolling.state import REPLICAS, PostponedRestart, including
 from clussvc.operations.run import Run
@@ -19,7 +23,7 @@ IN_SYNC_FOR_S: Final = 1.0
 
 
 def move_users_away(run: Run, parent: str, instance: Instance, limit_s: float | None) -> None:
-    """Move the groups that would fail without the instance, such as the primary of a database. Raises Failed."""
+    """Move or stop the groups that would fail without the instance, such as a database's primary. Raises Failed."""
     name = instance.group
 
     def users() -> tuple[str, ...]:
@@ -29,15 +33,24 @@ def move_users_away(run: Run, parent: str, instance: Instance, limit_s: float | 
     state = REPLICAS.load(run)
     if state.instance != name:
         in_sync = _in_sync(run, parent)
-        if in_sync or users() or state.moved or not state.instance:
-            state = replace(state, instance=name, in_sync=in_sync, moved=())
+        if in_sync or users() or state.moved or state.stopped or not state.instance:
+            state = replace(state, instance=name, in_sync=in_sync, moved=(), stopped=())
             REPLICAS.save(run, state)
     for user in including(state.moved, *users()):
+        if user not in state.moved and must_stay(run, user):
+            run.progress(f"Stopping resource group '{user}' on {instance.node}, because a move would lose data...")
+            rows = run.call(api.resource.status())
+            wanted = [row["name"] for row in rows if row["group"] == user and row["persistent"]]
+            state = replace(state, stopped=including(state.stopped, user), to_start=including(state.to_start, *wanted))
+            REPLICAS.change(run, api.group.offline(user), state)
+            continue
         if user not in state.moved:
             run.progress(f"Moving resource group '{user}' away from {instance.node}...")
             state = replace(state, moved=(*state.moved, user))
             REPLICAS.change(run, move_away(run, user), state)
         _require(waits.wait_until_online(run, [user], limit_s))
+    if state.to_start:
+        _require(waits.wait_for(run, "group offline", state.stopped, limit_s))
     staying = users()
     if staying:
         problem = f"No other node took over {', '.join(staying)}, which would fail while '{name}' restarts"
@@ -45,7 +58,36 @@ def move_users_away(run: Run, parent: str, instance: Instance, limit_s: float | 
         if reason:
             problem += f" ({reason})"
         _require(Outcome(WaitState.FAILED, f"{problem}. Remove the cause, or take it offline first."))
-    if state.moved:
+    if state.moved and not state.stopped:
+        await_in_sync(run, parent, state.in_sync, limit_s)
+
+
+def must_stay(cluster: Cluster, group: str) -> bool:
+    """Return whether a move of the group would lose data that a stop keeps."""
+    return _loses_data(cluster, move_away(cluster, group)) and not _loses_data(cluster, api.group.offline(group))
+
+
+def _loses_data(cluster: Cluster, change: Change) -> bool:
+    try:
+        cautions = cluster.call(api.configuration.suppose([change]))["impact"]["warnings"]
+    except Failed:
+        return False  # The change itself is refused for the same reason, in its own words.
+    return any(caution["code"] == DATA_LOST for caution in cautions)
+
+
+def start_stopped_users(run: Run) -> None:
+    """Start the groups that were stopped in place of a move."""
+    state = REPLICAS.load(run)
+    if state.to_start:
+        starts = api.cluster.change_many([api.resource.online(name) for name in state.to_start])
+        REPLICAS.change(run, starts, replace(state, to_start=()))
+
+
+def await_stopped_users(run: Run, parent: str, instance: str, limit_s: float | None) -> None:
+    """Wait until the groups that were stopped for this instance serve again, with their replicas. Raises Failed."""
+    state = REPLICAS.load(run)
+    if state.stopped and state.instance == instance:
+        _require(waits.wait_until_online(run, state.stopped, limit_s))
         await_in_sync(run, parent, state.in_sync, limit_s)
 
 

@@ -82,6 +82,10 @@ class ReplicaState:
     """The groups that have left it."""
     in_sync: tuple[str, ...] = ()
     """The instances that were in sync before that."""
+    stopped: tuple[str, ...] = ()
+    """The groups that have stopped instead, because a move would lose data."""
+    to_start: tuple[str, ...] = ()
+    """Those of their resources that have not been started again."""
     in_place: Mapping[str, PostponedRestart] = field(default_factory=dict)
     """By replica: the restarts that a switchover cannot replace."""
     primaries: Mapping[str, tuple[str, ...]] = field(default_factory=dict)

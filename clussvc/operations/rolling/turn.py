@@ -71,7 +71,8 @@ def hold(run: Run, name: str, *, drain: bool) -> None:
 
 
 def release_instances(run: Run) -> None:
-    """Clean up: let the groups fail over again, and put back the instances that are not broken."""
+    """Clean up: let the groups fail over again, put back the instances that are not broken, and start their users."""
+    replicas.start_stopped_users(run)
     state = ROLLOUT.load(run)
     if state.touched:
         run.change(api.deployment.release([*state.broken]))
@@ -167,6 +168,8 @@ def _await_trial(run: Run, rollout: Rollout) -> int:
         while True:
             instance = _observe(run, rollout, turn.instance)
             failed_checks.add(instance.failed_check)
+            if instance.online:
+                replicas.start_stopped_users(run)
             if not _restart_after_reload(run, rollout, instance):
                 return [instance]
 
@@ -215,6 +218,7 @@ def _put_back(run: Run, failed_ms: int) -> None:
 def _await_rejoined(run: Run, rollout: Rollout) -> None:
     turn = current_turn(run)
     draining.await_serving(run, turn.hosts, rollout.limit_s, lambda: _observe(run, rollout, turn.instance))
+    replicas.await_stopped_users(run, rollout.groups[0], turn.instance, rollout.limit_s)
     if turn.dependents:
         waits.require(waits.wait_until_online(run, turn.dependents, rollout.limit_s), "", UNHEALTHY)
     if turn.in_sync:

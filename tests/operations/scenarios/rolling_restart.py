@@ -4,6 +4,7 @@ from clussvc import api
 from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import Batch, RestartResources, SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.resources.data_risks import MOVE_LOSES_DATA
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess
 from tests.operations.harness import Scenario, prepared_access
 from tests.operations.scenarios.deletion import create_farm
@@ -60,6 +61,22 @@ class Replicas(ParallelGroup):
     def check(self, row):
         super().check(row)
         assert self.send(api.group.status("SQL"))[0]["node"] != "NODE1" or row["status"] == "cancelled"
+
+
+class StayingPrimary(Replicas):
+    """A move of the primary would lose data, so it stops while its replica restarts."""
+
+    def __init__(self):
+        super().__init__()
+        config = self.access.config()
+        primary = config.resource_named("SQL Primary")
+        node, key = config.groups[primary.group].owned, f"{MOVE_LOSES_DATA}:tables"
+        self.access.execute(SetResourceWarning(resource=primary.id, node=node, key=key, text="it has local rows"))
+
+    def check(self, row):
+        ParallelGroup.check(self, row)
+        (group,) = self.send(api.group.status("SQL"))
+        assert ("NODE1", "Online") == (group["node"], group["state"])
 
 
 def _create_database(access, cluster):
