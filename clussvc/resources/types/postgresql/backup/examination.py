@@ -25,8 +25,16 @@ DAMAGED: Final = "backup-damaged"
 READ_ALL_VERSION: Final = 14
 """The first version with the role pg_read_all_data."""
 _DATABASES: Final = "select datname from pg_database where datallowconn and datconnlimit <> -2"
+_USE_UTF8: Final = """
+select set_config('client_encoding', 'UTF8', false)
+where current_setting('server_encoding') not in ('SQL_ASCII', 'MULE_INTERNAL')
+"""
+_UNDECODED: Final = "\N{REPLACEMENT CHARACTER}"
+"""The server converts neither the names of databases nor text in SQL_ASCII. Such a name cannot be sent back to it."""
+_COUNT_BY_OID: Final = "do $$ begin execute 'select count(*) from only ' || {}::regclass; end $$"
+_RENAME: Final = "update pg_database set datname = '{name}' where oid = {oid};"
 _TABLES: Final = """
-select oid::regclass from pg_class where relkind in ('r', 'm', 't') and relpersistence = 'p' and relispopulated
+select oid, oid::regclass from pg_class where relkind in ('r', 'm', 't') and relpersistence = 'p' and relispopulated
 and has_table_privilege(oid, 'select')
 """
 _CREATE_ROLE: Final = """
@@ -49,11 +57,15 @@ class Examination:
         self._test = test
         self._role = f"clussvc_restore_test_{secrets.token_hex(4)}"
         self._databases: list[str] = []
+        self._renames = ""
 
     def list_databases(self, server: ReplicaLayout) -> None:
         """Note the databases at the end of the recovery."""
         with server.connect(QUERY_TIMEOUT_S) as session:
-            self._databases = [name for (name,) in session.query(_DATABASES)]
+            rows = session.query(f"select oid, datname from pg_database where datname in ({_DATABASES})")  # noqa: S608
+        renamed = {oid: f"database_{oid}" for oid, name in rows if _UNDECODED in name}
+        self._databases = [renamed.get(oid, name) for oid, name in rows]
+        self._renames = "".join(_RENAME.format(name=name, oid=oid) for oid, name in renamed.items())
 
     def run(self, context: Job, repository: Repository, version: str) -> None:
         """Examine the staged data."""
@@ -65,7 +77,7 @@ class Examination:
             raise server.examination_error
 
     def _role_statements(self, version: str) -> list[tuple[str, str]]:
-        creation = _CREATE_ROLE.format(role=self._role, databases=_DATABASES)
+        creation = self._renames + _CREATE_ROLE.format(role=self._role, databases=_DATABASES)
         if int(version) >= READ_ALL_VERSION:
             return [("postgres", f"{creation} grant pg_read_all_data to {self._role}")]
         grants = _GRANT_TABLES.format(role=self._role)
@@ -92,9 +104,11 @@ class Examination:
         self._test.job.progress(f"reading the tables of {database}")
         with self._connect(server, database, TABLE_TIMEOUT_S) as session:
             session.query("set enable_indexscan = off; set enable_indexonlyscan = off; set enable_bitmapscan = off")
-            for (table,) in session.query(_TABLES):
+            session.query(_USE_UTF8)
+            for oid, table in session.query(_TABLES):
+                count = f"select count(*) from only {table}"  # noqa: S608 -- the server has quoted it
                 try:
-                    session.query(f"select count(*) from only {table}")  # noqa: S608 -- the server has quoted it
+                    session.query(_COUNT_BY_OID.format(oid) if _UNDECODED in table else count)
                 except ClusterError as error:
                     problem = f"the restored table {table} of {database} cannot be read: {error.message}"
                     raise ClusterError(DAMAGED, problem) from error
@@ -104,7 +118,7 @@ class Examination:
         test.job.progress("running RestoreTestQuery")
         try:
             with self._connect(server, test.database or "postgres", QUERY_TIMEOUT_S) as session:
-                session.query("set search_path = public")
+                session.query(f"{_USE_UTF8}; set search_path = public")
                 rows = session.query(test.query)
         except ClusterError as error:
             raise ClusterError("query-failed", f"RestoreTestQuery failed: {error.message}") from error
