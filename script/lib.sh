@@ -127,6 +127,9 @@ missing_for_postgresql() {
         nft:nftables curl:curl haproxy:haproxy; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
+    for each in /usr/lib/postgresql/*; do
+        [[ ! -d $each || -e $each/lib/pg_cron.so ]] || printf '%s\n' "postgresql-${each##*/}-cron"
+    done
     [[ -d /usr/lib/python3/dist-packages/etcd ]] || printf '%s\n' python3-etcd
 }
 

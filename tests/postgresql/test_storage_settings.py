@@ -14,7 +14,10 @@ from tests.postgresql.backup_site import needs_pgbackrest
 from tests.postgresql.support import diverge, kept, run, serving, shared_directory, shell, sql
 from tests.waiting import wait_until
 
-pytestmark = needs_pgbackrest
+pytestmark = [
+    needs_pgbackrest,
+    pytest.mark.skipif(not (PROGRAMS.parent / "lib/pg_cron.so").exists(), reason="needs pg_cron"),
+]
 
 DATA, TABLESPACE, WAL = (f"{MOUNT_POINT}/{name}" for name in ("data", "far=away", "wal"))
 INITDB = ("--wal-segsize=32", "--encoding=LATIN1", "--locale=C", "--allow-group-access", f"--waldir={WAL}", "--no-sync")

@@ -26,6 +26,24 @@ def lineage(timeline, offset, ancestors):
 
 
 @pytest.mark.parametrize(
+    ("other", "fork", "reused"),
+    [
+        (lineage(1, 150, {}), 100, False),
+        (lineage(2, 150, {1: 100}), 100, False),
+        (lineage(3, 400, {1: 100}), 300, False),
+        (lineage(3, 200, {1: 90}), 90, True),
+        (lineage(3, 200, {1: 100, 2: 150}), 100, True),
+        (lineage(4, 200, {1: 100, 3: 150}), 150, False),
+    ],
+)
+def test_the_fork_of_two_histories_and_a_reused_timeline_number_are_found(other, fork, reused):
+    primary = lineage(3, 300, {1: 100})
+
+    assert fork == other.fork_from(primary)
+    assert reused == primary.reuses(other.end.timeline, other.ancestors)
+
+
+@pytest.mark.parametrize(
     ("other", "expected"),
     [
         (lineage(1, 100, {}), True),
