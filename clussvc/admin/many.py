@@ -15,6 +15,7 @@ from typing import Any, Final, cast
 
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.disks import OVERLAPS_TOPIC, second_user_refusal
+from clussvc.admin.checks.unprotected_disks import consent_refusal
 from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX
@@ -158,7 +159,8 @@ def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]
     dry_run.execute(update)
     after = dry_run.config()
     refusal = claim_refusal(access, before, after, notes, complete=False)
-    return refusal or second_user_refusal(access, before, after, restoring=False)
+    refusal = refusal or second_user_refusal(access, before, after, restoring=False)
+    return refusal or consent_refusal(access, before, after)
 
 
 def prepare(
@@ -194,17 +196,24 @@ def prepare(
         if "report" in answer:
             return _batch_refusal(answer["report"], f"{object_}.{method}", args, position, len(changes), numbered)
         dry_run.notes += [note for note in answer["notes"] if note not in dry_run.notes]
-    if refusal := claim_refusal(access, before, dry_run.config(), dry_run.notes, complete=True):
-        if not dry_run.restoring:
-            return refusal
-        dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
-    if refusal := second_user_refusal(access, before, dry_run.config(), restoring=dry_run.restoring):
+    if refusal := _refusal_of_result(access, before, dry_run.config(), dry_run):
         return refusal
     dry_run.notes += problem_notes(access, before, dry_run.config())
     batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
     # Reject a batch that is too large for a log entry now, instead of after the proposal timeout.
     encode_proposal(Proposal(request=RequestId(identifier), proposer=access.node_id(), at_ms=0, update=batch))
     return batch
+
+
+def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry_run: DryRun) -> Report | None:
+    """Judge the configuration that a batch produces. A restore is refused only for the quorum disk."""
+    conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
+    if not dry_run.restoring:
+        refusal = conflict or second_user_refusal(access, before, after, restoring=False)
+        return refusal or consent_refusal(access, before, after)
+    for refusal in filter(None, (conflict, consent_refusal(access, before, after))):
+        dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
+    return second_user_refusal(access, before, after, restoring=True)
 
 
 def _batch_refusal(

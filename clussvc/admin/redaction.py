@@ -13,7 +13,7 @@ from clussvc.global_update.secret_values import with_placeholder_secrets
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.resources.config_check import ConfigCheck, Remark
 from clussvc.model.security.redaction import Redactor, secrets_quoted_in, texts_of_property
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, is_secret_parameter
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
@@ -169,8 +169,8 @@ class UnprivilegedAccess:
         return self._access.call_hook(config, call)
 
     def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
-        """Report nothing: configuration checkers run only for an administrator."""
-        return ()
+        """Raise no objection: configuration checkers run only for an administrator."""
+        return (Remark.PROTECTED.encode(""),)
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
         """Do nothing: fence agents run only for an administrator."""

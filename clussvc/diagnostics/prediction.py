@@ -25,6 +25,7 @@ from clussvc.recovery.outage import ExpectedOutage
 from clussvc.recovery.starts import PROMOTION_MS, started_resources, unchecked_programs, unmeasured_resources
 from clussvc.recovery.waits import SILENCE_MS_MAX, WaitReason, backlog_ms, waits_in
 from clussvc.replication.rules.exclusions import has_modes
+from clussvc.resource_manager.unprotected_disks import describe_risk, exposed_resources
 
 UNKNOWNS_MAX: Final = 3
 _WAIT_REASONS: Final = {
@@ -138,7 +139,11 @@ class Loss:
         config = self._config
         is_common = config.level < STARTS_LEVEL and bool(fence_levels(config, node))
         if not is_common and not fencing.failover_awaits_fence(config, node):
-            return self._waits.of(group).duration_ms, 0
+            wait_ms = self._waits.of(group).duration_ms
+            if not exposed_resources(config, group):
+                return wait_ms, 0
+            off_ms = fencing.patience_ms(config, node) + fencing.fence_duration_ms(config, node)
+            return wait_ms, max(0, off_ms - config.timing.down_after_ms() - wait_ms)
         if node not in self._fenced:
             self._fenced[node] = _common_wait_and_fencing_ms(config, node)
         return self._fenced[node]
@@ -155,7 +160,8 @@ class Loss:
                 yield f"the promotion of {resource.name} counts as {seconds(PROMOTION_MS)} until a move measures it"
             else:
                 yield f"the start of {resource.name} is unknown until a restart or a move measures it"
-        if fencing.failover_awaits_fence(config, node) and not fencing.device_duration_ms(config, node):
+        awaits_fence = fencing.failover_awaits_fence(config, node) or exposed_resources(config, group)
+        if awaits_fence and not fencing.device_duration_ms(config, node):
             yield "no node has been fenced yet, so the duration of the fence device is unknown"
 
     def _obstacle(self, group: Group, node: NodeId) -> str:
@@ -165,6 +171,8 @@ class Loss:
             return self._quorum.rstrip(".")
         if fencing.failover_awaits_fence(config, node) and not fence_levels(config, node):
             return f"{config.node_name(node)} has a disabled fence device in every level"
+        if (exposed := exposed_resources(config, group)) and not fence_levels(config, node):
+            return f"{describe_risk(exposed[0])}, and {config.node_name(node)} has no usable fence device"
         if reason := maintenance_reason(config, group):
             return f"the {reason}"
         resources = list(config.resources_of(group.id))
@@ -268,6 +276,8 @@ def describe_own_wait(config: Config, group: Group) -> str:
         return (
             f"It fails over once its owner is fenced, so it shares the wait of that node's groups: {seconds(wait_ms)}."
         )
+    if exposed := exposed_resources(config, group):
+        return f"It fails over only after a silent owner is fenced, because {describe_risk(exposed[0])}."
     wait = waits_in(config).of(group)
     how_long = f"waits {seconds(wait.duration_ms)}" if wait.duration_ms else "does not wait"
     return f"It {how_long} for a silent owner, because {_WAIT_REASONS[wait.reason]}."

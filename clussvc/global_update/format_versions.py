@@ -71,6 +71,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("NodeFenced", "duration_ms"): 16,
     ("NoteCertificate", "existing"): 16,
     ("ReportStates", "starts"): 16,
+    ("ClearFailures", "overlaps"): 17,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 
@@ -173,7 +174,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         "witness_credential",
         "api_tokens",
         "token_groups",
-        "self_fencing",
+        *("self_fencing", "fencing_waived"),
         "patch_scheduled_ms",
         "outage_reported_ms",
         "certificate_expiry_ms",
@@ -190,12 +191,14 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
     ),
     "Group": (
         *later_fields("group"),
+        *("awaits_fence", "overlap"),
         *("network_failovers", "tenure", "awaits_owner", "start_ms"),
         *("separation_pending", "wait", "wait_since_ms", "may_resume", "dependency_moves"),
         *("revisions", "revision_files", "rollout", "failover_delay_was_set", "measured_wait_ms", "autonomous"),
     ),
     "Resource": (
         *later_fields("resource"),
+        "disk_protection",
         *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),
         *("failures", "since_ms", "restarting", "pinned", "replaced", "start"),
     ),

@@ -5,7 +5,8 @@ that it cannot stop its resources. Its devices with the same Order form a *level
 server. Levels are tried in turn, and again after a pause if all fail, until one succeeds, the node returns, or an
 administrator confirms that it is down. Two coordinators may fence the same node at once, which is harmless.
 
-By default fencing blocks nothing: the node is declared down for its silence (rule R3), and its fence stays *pending*.
+By default the node is declared down for its silence (rule R3), and its fence stays *pending*. Only the groups with
+unprotected disks wait for it (:mod:`clussvc.resource_manager.unprotected_disks`).
 If the administrator makes fencing required, the node stays up until it is fenced (rule R1).
 
 From functional level 3 on, a pending fence is in the configuration. Below it, only the coordinator that declared the
@@ -55,8 +56,10 @@ from clussvc.membership.regroup import (
 )
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.states import NodePhase
 from clussvc.recovery.fencing import patience_ms
+from clussvc.resource_manager.unprotected_disks import groups_awaiting_fence
 
 RETRY_MS = 10_000
 """Pause before retrying after all fence devices of a node have failed."""
@@ -104,6 +107,21 @@ def runs_nothing(config: Config, table: HeartbeatTable, member: Node, now_ms: in
     # An old heartbeat may be the request that this very incarnation was admitted for.
     has_ended = (heartbeat.boot, heartbeat.incarnation) >= (member.boot, member.incarnation)
     return has_ended or table.unheard_ms(member.id, now_ms) <= config.timing.lease_ms
+
+
+def with_doubt(config: Config, table: HeartbeatTable, down: NodeDown, now_ms: int) -> NodeDown:
+    """Mark a node that may still run resources, so that its unprotected disks wait even if it has no fence device."""
+    if config.level < FENCE_WAIT_LEVEL or runs_nothing(config, table, config.nodes[down.node], now_ms):
+        return down
+    return replace(down, fence=True)
+
+
+def end_fence_waits(config: Config, table: HeartbeatTable, now_ms: int) -> list[CancelFencing]:
+    """Return a CancelFencing for each awaited node without a pending fence that reports that it runs nothing."""
+    down = (member for member in config.nodes.values() if not (member.up or member.stopped or member.fence_pending))
+    released = (member for member in down if runs_nothing(config, table, member, now_ms))
+    awaited = (member for member in released if groups_awaiting_fence(config, member.id))
+    return [CancelFencing(node=member.id, incarnation=member.incarnation) for member in awaited]
 
 
 def level_name(devices: Sequence[FenceDevice]) -> str:

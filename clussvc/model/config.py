@@ -22,6 +22,7 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, code_in
 from clussvc.model.resources.deployments import Revision, RolloutMark
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.resource_type import RegisteredType, TypeFault
@@ -336,6 +337,10 @@ class Group:
     """
     awaits_owner: bool = False
     """The group was released because its owner fell silent, so its FailoverDelay applies."""
+    awaits_fence: bool = False
+    """Its last owner fell silent while a resource needed a fence, and is not yet known to run nothing."""
+    overlap: str = ""
+    """Where and why it may last have run on two nodes at once. Kept until an administrator clears it."""
     measured_wait_ms: int = 0
     """While it awaits its owner: the wait that the coordinator has chosen for ``FailoverDelay=measured``."""
     start_ms: int = 0
@@ -449,6 +454,9 @@ class Resource:
     """None lets the owner choose the backoff; see :mod:`clussvc.resource_manager.restart_policy`."""
     pending_timeout_ms: int = 180_000
     required_mounts: tuple[str, ...] = ()
+    fencing_required: str = "auto"
+    disk_protection: str = ""
+    """What it last reported about its present disks; see :mod:`clussvc.model.resources.disk_protection`."""
     alternatives: tuple[tuple[ResourceId, ...], ...] = ()
     """Alternative sets of dependencies, of which one must be fully online. A dependency that is in no set is always
     required.
@@ -655,6 +663,8 @@ class Config:
     """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
     confirmed that it is down.
     """
+    fencing_waived: bool = False
+    """An administrator has set FencingRequired=0 since functional level 5, so not even unprotected disks wait."""
     fencing_delay_s: int = 5
     """How long a node must be unreachable before it is fenced."""
     fencing_tie_breaker: bool = False
@@ -733,6 +743,12 @@ class Config:
     def all_stopping(self) -> bool:
         """Whether every node that is up is stopping, as in a shutdown of the whole cluster."""
         return all(node.stopping for node in self.nodes.values() if node.up)
+
+    @property
+    def fencing_setting(self) -> bool | str:
+        """The value of FencingRequired: a flag, or ``auto``."""
+        is_set = self.fencing_required or self.fencing_waived or self.level < FENCE_WAIT_LEVEL
+        return self.fencing_required if is_set else "auto"
 
     @property
     def fencing_breaks_ties(self) -> bool:

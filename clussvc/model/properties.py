@@ -32,6 +32,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.security.secrets import SECRET_PROPERTIES
@@ -58,9 +59,10 @@ PROPERTY_NAME_LENGTH_MAX = 255
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
 
-StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag", "paths"]
+StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag", "paths", "fencing"]
 """How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, as seconds with -1 for
-``auto`` and -2 for ``measured``, as a Timing, as one of the strings ``0``, ``1`` and ``auto``, or as absolute paths.
+``auto`` and -2 for ``measured``, as a Timing, as one of the strings ``0``, ``1`` and ``auto``, as absolute paths, or
+as two flags that stand for 0, 1 and ``auto``.
 """
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
@@ -194,10 +196,15 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         "dynamic_votes",
         "1: nodes that are down or stopping lose their vote until they are up, and the number of votes is kept odd.",
     ),
-    _flag(
-        "FencingRequired",
-        "fencing_required",
-        "1: an unreachable node with fence devices counts as down only after it was fenced or confirmed to be down.",
+    PropertyDef(
+        name="FencingRequired",
+        kind="D",
+        attribute="fencing_setting",
+        default="auto",
+        maximum=1,
+        form="fencing",
+        doc="auto: groups with unprotected disks fail over only after their silent owner was fenced. 1: so do all"
+        " groups of a node with fence devices. 0: only resources with their own FencingRequired=1 wait.",
     ),
     PropertyDef(
         name="FencingDelay",
@@ -576,6 +583,17 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         level=4,
         doc="Mount points without which the resource neither starts nor keeps running, from its next start.",
     ),
+    PropertyDef(
+        name="FencingRequired",
+        kind="S",
+        attribute="fencing_required",
+        default="auto",
+        choices=("auto", "0", "1"),
+        form="auto-flag",
+        level=FENCE_WAIT_LEVEL,
+        doc="1: its group fails over only after a silent owner was fenced. 0: accept that a resumed machine damages its"
+        " data. auto: 1 for a shared disk that no reservation or lock protects.",
+    ),
     _SECRETS,
 )
 
@@ -703,6 +721,8 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
 
     A number may be given as decimal or 0x text, and -1 equals 4294967295. A single string is accepted as a list of one.
     """
+    if definition.form == "fencing" and str(value).strip().lower() == "auto":
+        return "auto"
     if definition.kind == "D":
         return _convert_number(definition, value)
     if definition.form == "delay":
@@ -743,6 +763,8 @@ def default_at_level(definition: PropertyDef, level: int) -> PropertyValue:
     """Return the value that ``/usedefault`` sets. Earlier functional levels lack some of today's defaults."""
     if definition.form == "delay" and level < STARTS_LEVEL:
         return "0"
+    if definition.form == "fencing" and level < FENCE_WAIT_LEVEL:
+        return 0
     return "lan" if definition.form == "profile" and level < 2 else definition.default
 
 
@@ -778,7 +800,7 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
         if definition.level >= 2 and definition.attribute.endswith("_s"):  # Its released refusal has the unit.
             return BadValue(reason=f"{number} is outside {_range_of(definition)}{_UNIT_NAMES['s']}")
         return _outside_range(definition, number)
-    return bool(number) if definition.form == "flag" else number
+    return bool(number) if definition.form in ("flag", "fencing") else number
 
 
 def _outside_range(definition: PropertyDef, number: int) -> BadValue:
@@ -890,9 +912,15 @@ def common_changes(
             stored = profile_at_level(value, level)
         if known.form == "delay" and value is not None:
             stored = _convert_delay(known, value, level)
+        if known.form == "fencing" and value is not None and level < FENCE_WAIT_LEVEL:
+            stored = _convert_number(known, value)
         if isinstance(stored, BadValue):
             return bad_property(owner, known.name, stored.reason)
-        changes[known.attribute] = stored
+        if known.form == "fencing":
+            changes["fencing_required"] = stored is True
+            changes["fencing_waived"] = stored is False and level >= FENCE_WAIT_LEVEL
+        else:
+            changes[known.attribute] = stored
     return changes
 
 

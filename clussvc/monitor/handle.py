@@ -49,6 +49,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
     WarningChanged,
 )
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import NOT_FINISHED, WAITING_FOR
 from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
 from clussvc.model.states import StateChangeReason
@@ -155,6 +156,8 @@ class ResourceHandle:
         outputs: Outputs,
     ) -> None:
         self.spec = spec
+        self._disk_protection = ""
+        """A report that waits for the functional level that can store it."""
         self._run_dir = run_folder
         self._sink, self._gate, self._spawner, self._pool = sink, gate, spawner, pool
         self._undo_log, self._outputs, self._cgroups = undo_log, outputs, cgroups
@@ -314,6 +317,7 @@ class ResourceHandle:
         self._current_providers = tuple(known.get(each.name, each) for each in spec.providers)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
+        self._send_disk_protection(spec.level)
 
     def changed_in(self, spec: ResourceSpec) -> tuple[str, ...]:
         """Return the names of the properties that were changed in the cluster, not by the resource, and not yet
@@ -479,6 +483,17 @@ class ResourceHandle:
     def clear_lasting_warning(self, key: str) -> None:
         """Withdraw a warning even if this run has not raised it."""
         self._notices.clear_lasting_warning(key)
+
+    def report_disk_protection(self, protected: bool) -> None:
+        self._disk_protection = PROTECTED if protected else UNPROTECTED
+        self._send_disk_protection(self.spec.level)
+
+    def _send_disk_protection(self, level: int) -> None:
+        if level < FENCE_WAIT_LEVEL:
+            return
+        text, self._disk_protection = self._disk_protection, ""
+        if text:
+            self._sink.noticed(WarningChanged(resource=self.id, key=PROTECTION_KEY, text=text))
 
     def report_health(self, state: str, answer: str, *, limit_ms: int | None = None) -> bool:
         if limit_ms is not None:

@@ -335,7 +335,7 @@ WRITABLE: Final = {
     "MinHealthyTime RecoveryTime QuorumRequired",
     "resource": "Description SeparateMonitor PersistentState LooksAlivePollInterval IsAlivePollInterval RestartAction "
     "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled RequiredMounts "
-    "SecretProperties",
+    "FencingRequired SecretProperties",
     "fence": "Description Action Order Timeout Verify Enabled SecretProperties",
 }
 """The common properties that can be given at creation, when there is no object to query yet.

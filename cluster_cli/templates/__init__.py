@@ -52,6 +52,8 @@ _MIRROR_VALUES: Final = {
     "mirror_network": {"default": "", "help": "with mirror: the network of the replication link, such as 10.0.1.0/24"},
 }
 """The values that every template with a disk takes as well."""
+_FENCING_VALUE: Final = "fencing_required"
+_FENCING_HELP: Final = "0 to accept a disk that no reservation, lock or fence device protects"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,6 +152,8 @@ class Template:
             private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
             private += _optional_properties(one)
             common = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.common.items()]
+            if known.get(_FENCING_VALUE) and _names_shared_disk(one.part.private):
+                common.append(_assigned("FencingRequired", known[_FENCING_VALUE]))
             group_name = _substituted(one.part.group, known)
             created.append(api.resource.create(one.name, one.part.type, group_name, False, common, private))
         return groups + created + self._dependencies(parts, known) + wanted
@@ -345,7 +349,13 @@ def _content(path: Path) -> dict[str, Any]:
     disks = (each.get("private", {}).get("Disk") for each in content["resources"] if each.get("type") == DISK_KIND)
     if "{disk}" in disks and not _MIRROR_VALUES.keys() & content.get("values", {}).keys():
         content["values"] = {**content.get("values", {}), **_MIRROR_VALUES}
+    if any(_names_shared_disk(each.get("private", {})) for each in content["resources"]):
+        content.setdefault("values", {}).setdefault(_FENCING_VALUE, {"default": "", "help": _FENCING_HELP})
     return content
+
+
+def _names_shared_disk(private: Mapping[str, object]) -> bool:
+    return any(name.casefold() in ("disk", "disks") for name in private)
 
 
 def _from_table(of: type[T], given: Mapping[str, Any]) -> T:

@@ -58,6 +58,7 @@ from clussvc.model.operations import running
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
+from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
@@ -175,8 +176,13 @@ class FakeAccess:
             return () if str(values["Path"]).startswith("/") else ("Path is not absolute",)
         return TypeCatalogue().find(type_name).check(values)
 
+    protects_disks = True
+    """Whether all shared disks have reservations."""
+
     def check_config(self, check, node):
         """Check only scripts, so that the servers' own checkers need not be installed."""
+        if check.type == "Marker File" or {"Disk", "Disks", "device"} & check.values.keys():
+            return (Remark.PROTECTED.encode(""),) if self.protects_disks else ()
         return run_check(TypeCatalogue().find(check.type), check) if check.type == "Generic Script" else ()
 
     def inquire(self, question, nodes=()):

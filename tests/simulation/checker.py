@@ -16,6 +16,8 @@ network, and evaluates these rules itself:
 * **the log**: all nodes have the same entry at an index and the same state after it. An acknowledged change is in the
   log once. A change that was reported as not made is not in it.
 * **patience**: no machine is fenced for a gap in its heartbeats that is much shorter than FencingDelay.
+* **unprotected disks**: a Physical Disk, which no simulated storage protects, never starts while another machine has
+  it, even one that is paused or otherwise excused, unless an administrator has accepted that.
 * **dependencies**: a resource starts only when its providers are online.
 
 A fault outside the safety assumptions *excuses* a machine. One is that its service and monitors are both stopped while
@@ -33,7 +35,7 @@ from typing import Protocol
 
 from clussvc.global_update.updates import Batch, NodeDown, NodeUp, Proposal, Update
 from clussvc.membership.fencing import FenceOrder
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
@@ -264,6 +266,8 @@ class InvariantChecker:
                 raise Violation("dependencies", f"n{machine.id} starts {resource} while {provider} is not online")
         self._groups[resource] = group.id
         self._check_exclusive(machine, resource, group.id)
+        if known is not None and known.type == "Physical Disk":
+            self._check_fenced(machine, config, known)
         if self.constraints is not None:
             self.constraints.starts(machine, group, epoch)
 
@@ -290,6 +294,15 @@ class InvariantChecker:
                     raise Violation(
                         "one owner", f"group {group} runs on n{other.id} ({running}) and n{machine.id} ({resource})"
                     )
+
+    def _check_fenced(self, machine: ObservedMachine, config: Config, disk: Resource) -> None:
+        """Check that no other machine has an unprotected disk, whatever its excuse."""
+        if config.level < 5 or config.fencing_waived or disk.fencing_required == "0" or disk.disk_protection:
+            return
+        self.counts["disk starts"] += 1
+        for other in self._machines():
+            if other.id != machine.id and disk.id in other.all_running():
+                raise Violation("unprotected disk", f"n{machine.id} starts {disk.id}, which n{other.id} still has")
 
     def _excused(self, machine: ObservedMachine) -> bool:
         """Return whether the assumptions allow the machine's resources to overlap with those of a new owner.

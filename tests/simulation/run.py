@@ -23,6 +23,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timing, auto_timing
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.replicas import MODES, SimDatabase
@@ -84,9 +85,12 @@ AGED_FROM = 60_000_000
 SLOW_STARTS_FROM = 70_000_000
 """From this seed on, resources start so slowly that their groups wait for silent owners without any setting."""
 
+UNPROTECTED_FROM = 80_000_000
+"""From this seed on, some groups have unprotected disks, FencingRequired is not set, and some nodes have no device."""
+
 SEED_BOUNDARIES = (
     1, SEPARATE_FROM, FENCED_FROM, CHANGES_FROM, PARALLEL_FROM, DISK_LEASES_FROM, OUTAGES_FROM, STALLS_FROM, AUTO_FROM,
-    AGED_FROM, SLOW_STARTS_FROM, SLOW_STARTS_FROM + 10_000_000,
+    AGED_FROM, SLOW_STARTS_FROM, UNPROTECTED_FROM, UNPROTECTED_FROM + 10_000_000,
 )  # fmt: skip
 """A sweep draws equally many seeds from each range between these."""
 
@@ -239,6 +243,7 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
         parallel=draw_parallel_groups(seed) if seed >= PARALLEL_FROM else (),
         witness=witness,
         dynamic_votes=dynamic_votes,
+        types=built_in_declarations() if seed >= UNPROTECTED_FROM else (),
     )
 
 
@@ -276,7 +281,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         fencing=True,
         restarts=True,
         types=scenario.types,
-        upgrading=scenario.seed >= OUTAGES_FROM and scenario.seed % 5 == 0,
+        upgrading=OUTAGES_FROM <= scenario.seed < UNPROTECTED_FROM and scenario.seed % 5 == 0,
         aged=scenario.seed >= AGED_FROM,
         newest=scenario.tie_fencing
         or scenario.copies
@@ -284,7 +289,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         or scenario.timing.adaptive
         or scenario.layout is not None,
     ) as world:
-        if scenario.seed >= SLOW_STARTS_FROM:
+        if SLOW_STARTS_FROM <= scenario.seed < UNPROTECTED_FROM:
             world.behaviour.start_ms = (200, 1_800)
         result = RunResult(scenario=scenario)
         try:
@@ -336,6 +341,8 @@ class _ScenarioRunner:
             self._injector.administrator.run(script)
         for number, (size, limit) in enumerate(self._scenario.parallel):
             self._injector.administrator.run(admin.create_parallel_group(world, f"p{number}", size, limit))
+        for name in ("d0", "d1", "d2") if self._scenario.seed >= UNPROTECTED_FROM else ():
+            self._injector.administrator.run(admin.create_disk_group(name))
         if self._scenario.constraints:
             constraints.set_up(world, self._scenario.seed, self._injector.administrator, FAULT_PHASE_MS)
         if self._scenario.fence_devices:
@@ -396,13 +403,15 @@ class _ScenarioRunner:
     def _install_devices(self) -> None:
         """Add one or two fence devices to each node. A separate random generator keeps the scenario unchanged."""
         world, rng = self._world, random.Random(f"fence devices of {self._scenario.seed}")
+        has_disks = self._scenario.seed >= UNPROTECTED_FROM
         for node in list(world.config.nodes):
-            for number in range(rng.choice([1, 1, 2])):
+            for number in range(rng.choice([0, 1, 2] if has_disks else [1, 1, 2])):
                 # On odd-numbered nodes, two devices are redundant power feeds. On the others, the second is a fallback.
                 name, order = f"pdu{node}-{number}", 100 if node % 2 else 100 + number
                 world.agents[name] = FenceAgent(works=rng.random() < 0.7, takes_ms=rng.choice([50.0, 300.0, 3_000.0]))
                 self._injector.administrator.run(admin.create_fence_device(name, node, order))
-        self._injector.administrator.run(admin.require_fencing(rng.choice([0, 1])))
+        if not has_disks:
+            self._injector.administrator.run(admin.require_fencing(rng.choice([0, 1])))
 
     def _choose_quiet_period(self) -> None:
         """Set a quiet period in which ``auto`` can shorten the lease. Half the runs let it do so before the faults."""

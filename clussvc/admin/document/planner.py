@@ -120,6 +120,7 @@ class _Planner:
         yield from self._references_to_deleted({name.casefold(): wanted for name, (_, wanted) in references.items()})
         at_once, emptied, parallel = self._removed_groups(groups, members)
         yield from at_once
+        yield from self._fence_devices()  # A new disk needs them, and a large document is applied in steps.
         for name, entry in groups.items():
             yield from self._group(name, entry)
         for group, name, entry in members:
@@ -128,7 +129,6 @@ class _Planner:
         for _, name, entry in members:
             yield from self._dependencies(name, entry, adding=True)
             yield from self._links(name, entry)
-        yield from self._fence_devices()
         for name, (present, wanted) in references.items():
             yield from reference_changes(name, shared_references(present, wanted), wanted)
         disabled = self._disabled(members)

@@ -13,6 +13,7 @@ from clussvc.admin.checks.eviction import down_node_refusal
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
+from clussvc.admin.checks.unprotected_disks import stranded_notes
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support import cluster_address
 from clussvc.admin.handlers.support.properties import (
@@ -120,6 +121,7 @@ class ClusterHandler(Handler):
     @makes(api.cluster.upgrade)
     def upgrade(self) -> Update:
         built_in = tuple(each for each in self.access.installed_types() if not each.package)
+        self.notes += stranded_notes(self.config, replace(self.config, level=LEVEL_MAX))
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
 
     @makes(api.cluster.adopt_defaults)
@@ -209,6 +211,12 @@ class ClusterHandler(Handler):
             raise_if_refused(quorum_checks.timing_refusal(self.access, preview.config.timing))
             if preview.config.fencing_required and "fencingrequired" in map(str.casefold, update.common):
                 self.notes += requirement_warnings(preview.config)
+            if preview.config.fencing_waived and not self.config.fencing_waived:
+                self.notes.append(
+                    "With FencingRequired=0, not even an unprotected disk waits for a fence, so a machine that resumes "
+                    "can damage it. The default is FencingRequired=auto."
+                )
+            self.notes += stranded_notes(self.config, preview.config)
             if preview.config.fencing_tie_breaker and not self.config.fencing_tie_breaker:
                 raise_if_refused(power_refusal(self.access, self.config.fence_devices.values()))
                 self.notes += [f"{each}." for each in tie_warnings(preview.config)]

@@ -10,6 +10,7 @@ from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.tie_fencing import power_refusal
+from clussvc.admin.checks.unprotected_disks import stranded_notes
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows
 from clussvc.admin.values import private_changes
@@ -125,7 +126,7 @@ class FenceHandler(Handler):
     @makes(api.fence.delete)
     def delete(self, name: str) -> Update:
         update = updates.DeleteFenceDevice(device=self.device(name).id)
-        self._warn_of_tie(delete_fence_device(self.config, update))
+        self._warn_of_lost_fencing(delete_fence_device(self.config, update))
         return update
 
     @makes(api.fence.set_properties)
@@ -138,13 +139,14 @@ class FenceHandler(Handler):
         if wanted.order != device.order:
             self.notes += fencing.level_notes(self.config, wanted)
         update = updates.SetFenceDeviceProperties(device=device.id, common=changes)
-        self._warn_of_tie(set_fence_device_properties(self.config, update))
+        self._warn_of_lost_fencing(set_fence_device_properties(self.config, update))
         return update
 
-    def _warn_of_tie(self, result: Result) -> None:
-        """Add a note if the change leaves a node that the fencing tie-breaker cannot power off."""
+    def _warn_of_lost_fencing(self, result: Result) -> None:
+        """Add a note if the change leaves a node that a tie or a failover needs to fence, but cannot."""
         if isinstance(result, Accepted):
             self.notes += [f"{each}." for each in tie_warnings(result.config) if each not in tie_warnings(self.config)]
+            self.notes += stranded_notes(self.config, result.config)
 
     @makes(api.fence.set_private)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

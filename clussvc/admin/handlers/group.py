@@ -184,9 +184,9 @@ class GroupHandler(Handler):
     @makes(api.group.clear_failures)
     def clear_failures(self, name: str) -> Update:
         group, node = self.group(name), self.access.view().node
-        clear = updates.ClearFailures(group=group.id)
         # Rollouts clear the failures of single instances, and must not acknowledge a loss in passing.
         members = (group, *self.config.instances_of(group.id)) if group.instance_of is None else ()
+        clear = updates.ClearFailures(group=group.id, overlaps=any(member.overlap for member in members))
         losses = [
             updates.SetResourceWarning(resource=resource.id, node=node, key=key, text="")
             for member in members

@@ -12,6 +12,7 @@ from clussvc.deployment.rules import abandoned_revision
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
+from clussvc.diagnostics.rules.overlap_problems import fence_wait_problem
 from clussvc.diagnostics.rules.replication import stale_replicas
 from clussvc.diagnostics.rules.start_advice import after_resume, start_advice
 from clussvc.diagnostics.rules.subjects import of_group, of_resource
@@ -238,6 +239,8 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
             cause=f"{owner} is not a member at present, and has suspended or stopped its groups{links and '; '}{links}",
             next_step=f"{repair} {name} runs again when {owner} rejoins or is declared down.".lstrip(),
         )
+    if (fence_wait := fence_wait_problem(config, group)) is not None:
+        return fence_wait
     if group.owned is None and (blocked := _why_no_owner(snapshot, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)

@@ -44,7 +44,9 @@ def reservation_findings(answers: Answers) -> Iterator[Problem]:
         disk = Subject("storage", "disk", name)
         if without := ", ".join(node for node, support in disks.items() if support.get(name) is False):
             text = f"{name} offers no persistent reservations to {without}, so it cannot block writes of a former owner"
-            yield disk.warning("reservations", text, "Use a whole disk that supports them, or set FencingRequired=1.")
+            yield disk.warning(
+                "reservations", text, "Use a whole disk that supports them, or a fence device for each node."
+            )
         else:
             yield disk.passed("reservations", f"{name} has persistent reservations")
 

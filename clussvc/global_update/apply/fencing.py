@@ -6,7 +6,7 @@ import re
 from dataclasses import replace
 
 from clussvc.global_update.checks.names import check_new_name
-from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
+from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_groups, with_node
 from clussvc.global_update.updates import (
     CancelFencing,
     CreateFenceDevice,
@@ -19,11 +19,12 @@ from clussvc.global_update.updates import (
 )
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Node
-from clussvc.model.ids import FenceDeviceId
+from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
 from clussvc.model.settings import FENCE_DEVICES_MAX
+from clussvc.resource_manager.unprotected_disks import groups_awaiting_fence
 
 _AGENT = re.compile(r"(/[A-Za-z0-9_.+-]+)*/?[A-Za-z0-9_.+-]+", re.ASCII)
 _AGENT_LENGTH_MAX = 255
@@ -54,7 +55,7 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
         return device
     message = f"Fence device {device.name} was created: {device.agent} can power off node {node.name}."
     return Accepted(
-        config=_with_device(config, device),
+        config=_with_possible_fence(_with_device(config, device), device),
         records=event_records("fence.created", message, kind="fence", subject=device.name, node=node.name),
     )
 
@@ -67,7 +68,7 @@ def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
     left = {known: other for known, other in config.fence_devices.items() if known != device.id}
     message = f"Fence device {device.name} of node {config.node_name(device.node)} was deleted."
     return Accepted(
-        config=_without_impossible_fence(replace(config, fence_devices=left), device),
+        config=_with_possible_fence(replace(config, fence_devices=left), device),
         records=event_records(
             "fence.deleted", message, kind="fence", subject=device.name, node=config.node_name(device.node)
         ),
@@ -85,7 +86,7 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of fence device {device.name} were set: {names}."
     return Accepted(
-        config=_without_impossible_fence(_with_device(config, changed), device),
+        config=_with_possible_fence(_with_device(config, changed), device),
         records=event_records(
             "fence.properties", message, kind="fence", subject=device.name, node=config.node_name(device.node)
         ),
@@ -112,11 +113,11 @@ def record_fencing(config: Config, update: RecordFencing) -> Result:
 
 
 def cancel_fencing(config: Config, update: CancelFencing) -> Result:
-    """Cancel the pending fence of an incarnation, if there is one."""
+    """Cancel the pending fence of an incarnation, and the waits for it, if there are any."""
     node = config.nodes.get(update.node)
     if node is None or node.incarnation != update.incarnation:
         return Accepted(config=config)
-    return end_pending_fence(config, node, "it has reported that it runs no resources")
+    return end_pending_fence(without_fence_waits(config, node.id), node, "it has reported that it runs no resources")
 
 
 def end_pending_fence(config: Config, node: Node, because: str, *, fenced: bool = False) -> Accepted:
@@ -131,12 +132,23 @@ def end_pending_fence(config: Config, node: Node, because: str, *, fenced: bool 
     )
 
 
-def _without_impossible_fence(config: Config, device: FenceDevice) -> Config:
-    """Cancel the pending fence of the device's node if it has no usable level left."""
+def without_fence_waits(config: Config, node: NodeId) -> Config:
+    """Let the groups fail over that wait for a node which is now known to run nothing."""
+    waiting = [group for group in config.groups.values() if group.awaits_fence and group.owner == node]
+    return with_groups(config, [replace(group, awaits_fence=False) for group in waiting]) if waiting else config
+
+
+def _with_possible_fence(config: Config, device: FenceDevice) -> Config:
+    """Cancel the pending fence of the device's node if it has no usable level, or begin one that groups wait for.
+
+    The groups go on waiting without a device.
+    """
     node = config.nodes.get(device.node)
-    if node is None or fence_levels(config, node.id):
+    if node is None:
         return config
-    return end_pending_fence(config, node, "it has no usable fence device").config
+    if not fence_levels(config, node.id):
+        return end_pending_fence(config, node, "it has no usable fence device").config
+    return with_node(config, replace(node, fence_pending=True)) if groups_awaiting_fence(config, node.id) else config
 
 
 def report_unfencing(config: Config, update: ReportUnfencing) -> Result:

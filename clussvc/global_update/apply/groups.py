@@ -377,6 +377,8 @@ def clear_failures(config: Config, update: ClearFailures) -> Result:
     if isinstance(group, Report):
         return group
     groups = [group, *config.instances_of(group.id)]
+    if update.overlaps:
+        groups = [replace(each, overlap="") for each in groups]
     tried = [
         replace(resource, online_ticket=resource.online_ticket + 1, failures=())
         for each in groups

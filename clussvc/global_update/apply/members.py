@@ -31,6 +31,7 @@ from clussvc.model.reports import (
     vote_needed,
     voters_changed,
 )
+from clussvc.resource_manager.unprotected_disks import check_no_fence_awaited, groups_awaiting_fence
 
 EVICTED_MAX = 1_024
 """The number of evicted node numbers that are kept. The oldest are dropped."""
@@ -183,6 +184,9 @@ def evict_node(config: Config, update: EvictNode) -> Result:
         return last_node(node.name)
     if node.up:
         return node_is_up(node.name, "it cannot be evicted")
+    for group in groups_awaiting_fence(config, node.id):
+        if refusal := check_no_fence_awaited(config, group):
+            return refusal
     if update.replace and node.vacant and not node.evicting:
         return Accepted(config=config)
     if node.evicting and node.replacing == update.replace:

@@ -15,7 +15,7 @@ from clussvc.compat.events import is_heartbeat_timeout
 from clussvc.compat.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
-from clussvc.global_update.apply.fencing import end_pending_fence
+from clussvc.global_update.apply.fencing import end_pending_fence, without_fence_waits
 from clussvc.global_update.apply.quorum.witness import closed_for_new_process
 from clussvc.global_update.apply.suspension import without_waits
 from clussvc.global_update.checks.constraints import with_valid_limits
@@ -76,6 +76,7 @@ from clussvc.model.settings import QUARANTINE_THRESHOLD_MAX
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes
 from clussvc.model.states import MoveCause
 from clussvc.quorum.non_voters import check_weight_removal
+from clussvc.resource_manager.unprotected_disks import exposed_resources
 
 
 def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
@@ -105,7 +106,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         node = lost
     admitted = _next_incarnation(node, update)
     released = _release_all(
-        with_node(config, admitted),
+        with_node(without_fence_waits(config, node.id), admitted),
         admitted,
         MoveCause.NODE_DOWN,
         NODE_REJOINED.at_level(config.level, node.name),
@@ -268,6 +269,9 @@ def node_down(config: Config, update: NodeDown, at_ms: int) -> Result:
         return voters_changed()
     if update.fence and fence_levels(config, node.id):
         node = replace(node, fence_pending=True)
+    if update.fence:
+        exposed = [group for group in config.groups_owned_by(node.id) if exposed_resources(config, group)]
+        config = with_groups(config, [replace(group, awaits_fence=True) for group in exposed]) if exposed else config
     if update.waits_ms:
         waiting = (group for group in config.groups_owned_by(node.id) if group.id in update.waits_ms)
         config = with_groups(config, [replace(group, measured_wait_ms=update.waits_ms[group.id]) for group in waiting])
@@ -288,7 +292,7 @@ def node_fenced(config: Config, update: NodeFenced, at_ms: int) -> Result:
         node = replace(node, fence_ms=update.duration_ms)
         config = with_node(config, node)
     if not node.up:
-        return end_pending_fence(without_waits(config, node.id), node, update.because, fenced=True)
+        return end_pending_fence(_without_any_waits(config, node), node, update.because, fenced=True)
     return _declare_down(config, node, at_ms, because=update.because, stopped=False)
 
 
@@ -369,8 +373,12 @@ def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Re
         return node
     because = "an administrator confirmed that it does not run"
     if not node.up:
-        return end_pending_fence(without_waits(config, node.id), node, because)
+        return end_pending_fence(_without_any_waits(config, node), node, because)
     return _declare_down(config, node, at_ms, because=because, stopped=False)
+
+
+def _without_any_waits(config: Config, node: Node) -> Config:
+    return without_fence_waits(without_waits(config, node.id), node.id)
 
 
 def _declare_down(

@@ -24,6 +24,7 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL, code_in
 from clussvc.model.resources.data_risks import DATA_LOST, DATA_LOST_LEVEL
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.resource_manager.data_risks import is_move_risk
@@ -37,6 +38,8 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
         return resource
     if update.key == IGNORED_FAILURE:
         return set_ignored_failure(config, resource, update)
+    if update.key == PROTECTION_KEY and config.level >= FENCE_WAIT_LEVEL:
+        return _set_disk_protection(config, resource, update)
     node = config.node_name(update.node)
     records: tuple[Record, ...] = ()
     has_events = code_in(update.key) != FAILED_ATTEMPT or config.level < FAILED_ATTEMPT_LEVEL
@@ -58,6 +61,14 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
         resource = replace(resource, replaced={})
     changed = [replace(resource, warnings=warnings)] if warnings != resource.warnings else []
     return Accepted(config=with_resources(config, changed), records=records)
+
+
+def _set_disk_protection(config: Config, resource: Resource, update: SetResourceWarning) -> Accepted:
+    """Store the owner's report. It outlasts the run, so that it is known while the next owner starts."""
+    protection = PROTECTED if update.text == PROTECTED else UNPROTECTED
+    if config.groups[resource.group].owned != update.node or protection == resource.disk_protection:
+        return Accepted(config=config)
+    return Accepted(config=with_resources(config, [replace(resource, disk_protection=protection)]))
 
 
 def _cleared(resource: Resource, node: str, key: str, former: str) -> tuple[Record, ...]:

@@ -195,6 +195,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         released=False,
         released_because="",
         awaits_owner=False,
+        awaits_fence=False,
         measured_wait_ms=0,
         move=None,
         failover=None,

@@ -49,6 +49,7 @@ from clussvc.model.resources.dependency_expression import SETS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resource_manager.alternatives import permits_group
 from clussvc.resource_manager.dependency import connected, find_cycle, graph_of, is_blocked_by
+from clussvc.resource_manager.unprotected_disks import check_no_fence_awaited
 
 
 def add_dependency(config: Config, update: AddDependency) -> Result:
@@ -224,7 +225,7 @@ def move_resource(config: Config, update: MoveResource) -> Result:
     source = config.groups[resource.group]
     if source.id == target.id:
         return Accepted(config=config)
-    bad = _check_same_owner(config, resource, source, target)
+    bad = check_no_fence_awaited(config, source) or _check_same_owner(config, resource, source, target)
     if bad is not None:
         return bad
     moved = connected(graph_of(config.resources_of(source.id)), resource.id)

@@ -71,6 +71,7 @@ from clussvc.resource_manager.dependency import (
     providers_closure,
 )
 from clussvc.resource_manager.known_types import check_private, find_type, type_names
+from clussvc.resource_manager.unprotected_disks import check_no_fence_awaited, declared_disks, needs_fence
 
 
 def create_resource(config: Config, update: CreateResource) -> Result:
@@ -144,7 +145,9 @@ def _with_properties(
     problems = check_private(config, info, merged) if complete else check_kinds(info, merged)
     if spelled and problems:
         return bad_property(owner, ", ".join(spelled)[:255], joined(problems))
-    return replace(resource, private=merged, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
+    changed = replace(resource, private=merged, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
+    has_same_disks = declared_disks(config, changed) == declared_disks(config, resource)
+    return changed if has_same_disks else replace(changed, disk_protection="")
 
 
 def _check_expected(config: Config, resource: Resource, update: SetResourceProperties) -> Report | None:
@@ -161,6 +164,9 @@ def delete_resource(config: Config, update: DeleteResource) -> Result:
     if isinstance(resource, Report):
         return resource
     bad = check_no_instance(config, resource)
+    if bad is not None:
+        return bad
+    bad = check_no_fence_awaited(config, config.groups[resource.group]) if needs_fence(config, resource) else None
     if bad is not None:
         return bad
     dependents = [other.name for other in config.resources_of(resource.group) if resource.id in other.depends_on]

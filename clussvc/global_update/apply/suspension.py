@@ -17,6 +17,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.starts import STARTS_LEVEL
 
 
@@ -53,12 +54,16 @@ def _records(ended: EndedSuspension, group: str, node: str) -> tuple[Record, ...
 
 
 def report_overlaps(config: Config, update: ReportOverlaps) -> Result:
-    """Add one event for each overlap of a group that still exists."""
+    """Add one event for each overlap of a group that still exists, and mark the group."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    known = (overlap for overlap in update.overlaps if overlap.group in config.groups)
-    return Accepted(config=config, records=tuple(overlap_record(config, overlap, node.name) for overlap in known))
+    known = [overlap for overlap in update.overlaps if overlap.group in config.groups]
+    records = tuple(overlap_record(config, overlap, node.name) for overlap in known)
+    for overlap in known if config.level >= FENCE_WAIT_LEVEL else ():
+        text = f"on {node.name}, {overlap.cause}"
+        config = with_groups(config, [replace(config.groups[overlap.group], overlap=text)])
+    return Accepted(config=config, records=records)
 
 
 def overlap_record(config: Config, overlap: Overlap, node: str) -> Record:

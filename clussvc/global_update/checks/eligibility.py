@@ -10,6 +10,7 @@ from clussvc.model.reports import Report, node_is_down, node_is_paused, not_poss
 from clussvc.replication.rules.sync_set import out_of_sync_reason
 from clussvc.resource_manager.alternatives import group_owners
 from clussvc.resource_manager.known_types import is_type_missing
+from clussvc.resource_manager.unprotected_disks import check_no_fence_awaited
 
 
 def check_can_own(config: Config, group: Group, node_id: NodeId, *, allow_paused: bool = False) -> Report | None:
@@ -26,6 +27,8 @@ def check_can_own(config: Config, group: Group, node_id: NodeId, *, allow_paused
         return node_is_stopping(node.name)
     if node.paused and not allow_paused:
         return node_is_paused(node.name)
+    if refusal := check_no_fence_awaited(config, group):
+        return refusal
     return check_possible_owner(config, group, node_id) or check_no_other_instance(config, group, node_id)
 
 

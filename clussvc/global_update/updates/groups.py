@@ -80,3 +80,5 @@ class ClearFailures:
     """Reset the fail counts of the group and its resources, and retry resources that have given up."""
 
     group: GroupId
+    overlaps: bool = False
+    """Also forget its possible overlaps, which an administrator has checked."""

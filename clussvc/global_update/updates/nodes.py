@@ -40,7 +40,7 @@ class NodeDown:
     silent: bool = False
     """The node is only silent and may return, so its groups wait for their FailoverDelay."""
     fence: bool = False
-    """The node has not reported that it runs nothing, so it is still to be fenced."""
+    """The node has not reported that it runs nothing, so it is still to be fenced, and unprotected disks wait."""
     waits_ms: Mapping[GroupId, int] = field(default_factory=dict)
     """The waits of its groups with ``FailoverDelay=measured``."""
 

@@ -46,7 +46,7 @@ class Overlap:
 @tagged("ReportOverlaps")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportOverlaps:
-    """A node reports groups that it has released too late. This only adds events."""
+    """A node reports groups that it has released too late."""
 
     node: NodeId
     overlaps: tuple[Overlap, ...]

@@ -21,6 +21,7 @@ from clussvc.groups.planning.start_timeout import move_unstarted
 from clussvc.groups.stability import expired_series, next_review_ms
 from clussvc.membership import regroup
 from clussvc.membership.failure_quorum import FailureQuorum
+from clussvc.membership.fencing import end_fence_waits, with_doubt
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.hot_values import hot_value
@@ -90,7 +91,8 @@ def coordinate(
     failed = regroup.declare_down(config, table, excluded, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
     members: list[Update] = [
         *fenced,
-        *(_with_health_fault(down, table, unfit) for down in failed),
+        *end_fence_waits(config, table, now_ms),
+        *(with_doubt(config, table, _with_health_fault(down, table, unfit), now_ms) for down in failed),
         *regroup.settled(config, table, node=node, announced_version=reported_version),
         *(each for each in admitted if each.node == node or each.node not in unfit),
     ]

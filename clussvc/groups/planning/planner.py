@@ -4,7 +4,7 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 
 | group | decision |
 |---|---|
-| released | AssignGroup, or blocked if no node can take it or it waits for its FailoverDelay |
+| released | AssignGroup, or blocked if no node can take it or it waits for its FailoverDelay or a fence |
 | waiting to start | AllowStart once its providers are online and its node has room; or MoveGroup to a better node |
 | in the way of a higher priority | MoveGroup without a target |
 | keeps a blocked group from running | MoveGroup, if it can run on another node |
@@ -63,6 +63,7 @@ from clussvc.resource_manager.known_types import find_type
 from clussvc.resource_manager.paths.implied import (
     members_with_implied,
 )
+from clussvc.resource_manager.unprotected_disks import describe_fence_wait
 
 _RETURNING = (MoveCause.NODE_STOPPING, MoveCause.FAILBACK, *CONSTRAINT_CAUSES)
 """The causes after which a group returns to its last owner if it can."""
@@ -206,7 +207,8 @@ def _planned(config: Config, group: Group) -> bool:
 def _assign(draft: Draft, group: Group) -> None:
     had_room = demand(draft.config, group) and group.id in draft.outlook.reserved.nodes
     choice = (
-        _requested_target(draft, group)
+        _blocked_by_fence(draft, group)
+        or _requested_target(draft, group)
         or _previous_owner(draft, group)
         or _blocked_by_maintenance(draft, group)
         or _blocked_by_delay(draft, group)
@@ -306,6 +308,12 @@ def _blocked_by_maintenance(draft: Draft, group: Group) -> Choice | None:
     sent = group.move is not None or group.released_cause is MoveCause.NODE_STOPPING
     reason = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
     return Choice(node=None, because=f"the {reason}") if reason else None
+
+
+def _blocked_by_fence(draft: Draft, group: Group) -> Choice | None:
+    """Keep a group unassigned while its silent owner could still write to a disk that nothing protects."""
+    reason = describe_fence_wait(draft.config, group)
+    return Choice(node=None, because=reason) if reason else None
 
 
 def _blocked_by_delay(draft: Draft, group: Group) -> Choice | None:

@@ -20,6 +20,7 @@ from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.resource_manager.alternatives import without_spares
 from clussvc.resource_manager.group_state import group_state
+from clussvc.resource_manager.unprotected_disks import describe_fence_wait
 
 PARALLEL = "(parallel)"
 """Shown instead of a node name for a group or resource that runs on several nodes."""
@@ -155,6 +156,8 @@ def _moving(config: Config, instance: Group) -> bool:
 def _placement_reason(config: Config, group: Group, resources: Iterable[Resource]) -> str:
     if (waiting := wait_of(config, group)) is not None:
         return waiting.because
+    if fence_wait := describe_fence_wait(config, group):
+        return f"{group.released_because}; {fence_wait}"
     if group.released:
         wait = describe_wait(config, group)
         if wait and any(check_can_own(config, group, node) is None for node in config.nodes):

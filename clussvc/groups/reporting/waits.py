@@ -13,6 +13,7 @@ from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import bare_reason
+from clussvc.resource_manager.unprotected_disks import describe_fence_wait
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,9 +56,13 @@ def _planned_waits(config: Config, now_ms: int) -> dict[GroupId, Wait]:
 
 
 def stranded_reason(config: Config, group: Group) -> str | None:
-    """Return why no node may own a released group. A joining node or a missing promotion score is only a delay."""
+    """Return why no node may own a released group. A joining node, a missing score or a fence is only a delay."""
     if not group.released or group.parallel:
         return None
+    if fence_wait := describe_fence_wait(config, group):
+        assert group.owner is not None
+        owner = config.nodes[group.owner]
+        return None if owner.fence_pending and not owner.fence_failure else fence_wait
     for node in config.nodes.values():
         if node.joining or check_can_own(config, group, node.id, allow_paused=node.id == group.owner) is None:
             return None

@@ -25,6 +25,8 @@ class Remark(Enum):
     """The text describes a likely mistake."""
     UNSAFE = "unsafe"
     """The text names settings that void a guarantee. Validation reports it too."""
+    PROTECTED = "protected"
+    """Reservations or locks protect all shared disks of the resource."""
     RELOADS = "reloads"
     CANNOT_RELOAD = "cannot-reload"
     SERVER_RESTART = "server-restart"

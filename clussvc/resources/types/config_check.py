@@ -72,6 +72,14 @@ class Trial:
         if self.changed:
             self.remarks.append(kind.encode(text))
 
+    def report_disk_protection(self, protected: bool) -> None:
+        """Report whether the claimed disks will be protected; see ``Resource.report_disk_protection``.
+
+        Otherwise a new disk needs fence devices, or the administrator's consent.
+        """
+        if protected:
+            self.remark(Remark.PROTECTED)
+
     def warn(self, *texts: str) -> None:
         """Report values that work but are unsafe, at a change and in validation."""
         self._warnings += texts

@@ -278,6 +278,12 @@ class Resource(Protocol):
     def clear_warning(self, key: str) -> None:
         """Withdraw the warning with this key, if it is raised."""
 
+    def report_disk_protection(self, protected: bool) -> None:
+        """Report whether a paused machine that resumes is kept from writing to the disks that the type claims.
+
+        Call it in ``online``, before the first write. Unless they are protected, a failover waits for the fence.
+        """
+
     def report_health(self, state: str, answer: str, *, limit_ms: int | None = None) -> bool:
         """Report the server's ``answer`` to a health check, and return the result for that check.
 

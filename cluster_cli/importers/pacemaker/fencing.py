@@ -153,7 +153,10 @@ def _translate_properties(cib: Cib, plan: ImportPlan) -> None:
 
 def _translate_policy(cib: Cib, plan: ImportPlan, nodes: Sequence[str]) -> None:
     if not is_true(_property(cib, "enabled", "true")):
-        plan.fence_notes.append("stonith-enabled is false, which corresponds to clussvc's default, FencingRequired=0.")
+        plan.fence_notes += [
+            "stonith-enabled is false, which corresponds to FencingRequired=0. Without that setting or fence devices,",
+            "a Filesystem on a shared disk is refused.",
+        ]
         plan.fence_commands.clear()
     else:
         plan.fence_notes += [
@@ -165,7 +168,7 @@ def _translate_policy(cib: Cib, plan: ImportPlan, nodes: Sequence[str]) -> None:
         elif nodes:
             plan.fence_commands.append(_REQUIRE)
     plan.fence_notes += [
-        "With FencingRequired=0, groups start elsewhere after a timeout, and a service that stops slowly can run on",
+        "Without FencingRequired=1, most groups start elsewhere after a timeout, and one that stops slowly can run on",
         "two nodes. After a failure or the loss of quorum, an OCF agent's stop gets at most 2.5 s, whatever its",
         "timeout is. clussvc then kills the service, but it cannot kill one that it adopted from Pacemaker.",
     ]

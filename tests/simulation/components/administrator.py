@@ -8,6 +8,7 @@ tests that a request is applied only once.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from dataclasses import replace
 from random import Random
 
 from clussvc.global_update.updates import (
@@ -113,6 +114,16 @@ def create_group(world: World, name: str, size: int, *, separate_monitors: bool 
         if resources:
             yield AddDependency(resource=update.resource, provider=world.random.choice(resources))
         resources.append(update.resource)
+    yield OnlineGroup(group=group)
+
+
+def create_disk_group(name: str, on: NodeId | None = None, **common: str) -> Script:
+    """Create a group with a shared disk that nothing protects, and bring it online."""
+    group = GroupId(f"g-{name}")
+    yield CreateGroup(group=group, name=name, on=on)
+    disk = new_resource(name, "disk", group)
+    private = {"Disk": f"/dev/{name}", "MountPoint": f"/srv/{name}"}
+    yield replace(disk, type="Physical Disk", common=common, private=private)
     yield OnlineGroup(group=group)
 
 

@@ -10,10 +10,13 @@ from dataclasses import replace
 
 from clussvc.core.resources import LocalResources
 from clussvc.global_update.updates import SetClusterProperties
+from clussvc.groups.planning import coordinator
 from clussvc.membership import fencing
+from clussvc.model.ids import GroupId
 from clussvc.quorum import fence_tie_breaker
+from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import Violation
-from tests.simulation.components.administrator import create_fence_device
+from tests.simulation.components.administrator import create_disk_group, create_fence_device
 from tests.simulation.faults.steps import SCRIPTED_KINDS
 from tests.simulation.faults.targeted_plans import repeated
 from tests.simulation.mutations.base import Mutation, broken_by
@@ -78,8 +81,23 @@ def _each_node_deaf(world: World) -> None:
         world.heal()
 
 
+def _unprotected_disk(world: World) -> None:
+    for update in create_disk_group("d"):
+        assert world.do(update) is None
+    world.run_until(lambda: world.online_on(GroupId("g-d")) is not None)
+    owner = world.online_on(GroupId("g-d"))
+    world.suspend(owner)
+    world.run_for(4_000)
+    world.resume(owner)
+
+
 def _mutation(
-    name: str, description: str, script: Callable[[World], None], change: tuple[object, str, object], nodes: int = 3
+    name: str,
+    description: str,
+    script: Callable[[World], None],
+    change: tuple[object, str, object],
+    nodes: int = 3,
+    types: tuple = (),
 ) -> Mutation:
     SCRIPTED_KINDS[name] = lambda injector, _step: script(injector.world)
     draw = repeated(name, every_ms=1_000_000, for_ms=(1, 2), log="raft", nodes=nodes)
@@ -87,9 +105,9 @@ def _mutation(
         name=name,
         breaks="R4",
         description=description,
-        caught_as=frozenset({"patience", "fencing"}),
+        caught_as=frozenset({"patience", "fencing", "unprotected disk"}),
         broken=broken_by(change),
-        scenario=lambda seed: replace(draw(seed), tie_fencing=nodes == 2),
+        scenario=lambda seed: replace(draw(seed), tie_fencing=nodes == 2, types=types),
         seeds_max=5,
     )
 
@@ -113,6 +131,13 @@ FENCING_MUTATIONS: tuple[Mutation, ...] = (
         "A node that was declared down is no longer fenced.",
         _long_gap,
         (fencing.FenceCoordinator, "_may_run", lambda _self, member: member.up),
+    ),
+    _mutation(
+        "disk does not wait",
+        "A group with an unprotected disk fails over although its silent owner was not fenced.",
+        _unprotected_disk,
+        (coordinator, "with_doubt", lambda _config, _table, down, _now_ms: down),
+        types=built_in_declarations(),
     ),
     _mutation(
         "deaf node fences first",

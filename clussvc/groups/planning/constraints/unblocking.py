@@ -31,6 +31,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import extended_reason
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.model.suggestions import command
+from clussvc.resource_manager.unprotected_disks import resources_awaiting_fence
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +74,7 @@ def unblock(draft: Draft) -> None:
 
 def _lacks_only_a_node(draft: Draft, group: Group) -> bool:
     config = draft.config
-    if not needs_permission(config, group) or not is_wanted(config, group):
+    if not needs_permission(config, group) or not is_wanted(config, group) or resources_awaiting_fence(config, group):
         return False
     if maintenance_reason(config, group) or remaining_delay_ms(config, group, draft.down_ms):
         return False

@@ -3,9 +3,9 @@
 Other nodes are kept from using the disk as follows:
 
 - A plain file: the kernel holds a lock for as long as the file is attached to a loop device.
-- A disk, or its only partition: a persistent reservation, if the disk supports them. Otherwise only the cluster's own
-  rules protect it.
-- A logical volume (VG/LV): the system ID of the volume group.
+- A disk, or its only partition: a persistent reservation, if the disk supports them. Otherwise its failover
+  waits for the fence.
+- A logical volume (VG/LV): the system ID of the volume group, which does not stop a former owner.
 - A multipath device, its only partition, or a logical volume on those: a persistent reservation on all paths.
 
 An encrypted disk (LUKS) is opened on top of that. Each step is added to the undo record before it is taken, and
@@ -36,6 +36,7 @@ from clussvc.linux.storage.file_systems import (
     rescan_size,
     size_of,
 )
+from clussvc.linux.storage.lock_protection import lock_protects
 from clussvc.linux.storage.mounts import mounts
 from clussvc.linux.storage.multipath import maps
 from clussvc.linux.storage.multipath.queueing import without_queueing
@@ -69,6 +70,8 @@ class Handles:
     multipath: multipath_disks.MultipathDisks
     image_lock: int = -1
     """The one that locks an image file, as the loop device does."""
+    is_protected: bool = False
+    """Whether a reservation or the lock keeps a paused former owner from writing."""
 
 
 def acquire(
@@ -80,6 +83,7 @@ def acquire(
     """
     device = _device_of(resource, disk, record_step, handles)
     record_step(below=device)
+    resource.report_disk_protection(handles.is_protected)
     handles.multipath.watch(device)
     if not is_free(device):
         raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(device)}")
@@ -112,6 +116,7 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
             device, descriptor = loop_devices.attach(file, disk)
             handles.until_mounted.callback(os.close, descriptor)
             handles.image_lock = file
+            handles.is_protected = lock_protects(str(target))
             if others := [each for each in loop_devices.writers_of(disk) if each != device]:
                 raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(others[0])}")
             record_step(file=disk, attachment=loop_devices.attachment(device))
@@ -124,7 +129,7 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
         raise ClusterError("no-disk", f"{disk} is neither a block device nor a plain file")
     if problem := maps.single_path_problem(disk):
         raise ClusterError("no-disk", problem)
-    _reserve(resource, disk, record_step, handles)
+    handles.is_protected = _reserve(resource, disk, record_step, handles)
     return str(target)
 
 
@@ -134,26 +139,39 @@ def _activate(resource: Resource, group: str, volume: str, record_step: RecordSt
         def reserve() -> None:
             if maps.all_maps():
                 key = reserved_disks.key_of(f"volume group {group}", resource.node_name)
-                handles.multipath.reserve(sorted(volumes.disks_of(group)), key, record_step, locks)
+                disks = sorted(volumes.disks_of(group))
+                handles.is_protected = handles.multipath.reserve(disks, key, record_step, locks) and bool(disks)
 
         if warning := volumes.take_group(group, resource.id, reserve):
             resource.log_warning(warning)
         return volumes.activate(group, volume)
 
 
-def _reserve(resource: Resource, disk: str, record_step: RecordStep, handles: Handles) -> None:
+def _reserve(resource: Resource, disk: str, record_step: RecordStep, handles: Handles) -> bool:
     whole = reserved_disks.whole_disk(disk)
     key = reserved_disks.key_of(resource.id, resource.node_name)
     with contextlib.ExitStack() as locks:
         if handles.multipath.reserve([disk], key, record_step, locks):
-            return
+            return True
     if whole:
         record_step(reserved=whole, key=key)
         if reserved_disks.reserve(whole, key):
-            return
+            return True
         record_step(reserved="")
     record_step(shared=True)
     resource.log_information(f"{disk} has no SCSI reservation: only the cluster keeps other nodes from using it")
+    return False
+
+
+def would_be_protected(disk: str) -> bool:
+    """Predict ``Handles.is_protected`` without writing. A disk that cannot list its registrants counts as not."""
+    if names := volumes.split_name(disk):
+        try:
+            disks = volumes.disks_of(names[0]) if maps.all_maps() else set()
+        except ClusterError:
+            return False
+        return bool(disks) and all(maps.whole_map(each) and reserved_disks.reports_reservations(each) for each in disks)
+    return lock_protects(disk) or bool(reserved_disks.reports_reservations(disk))
 
 
 def find_fault(resource: Resource, record: Mapping[str, Any], size_before: int) -> str:

@@ -161,7 +161,10 @@ class PhysicalDisk(ResourceType):
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Compare the values with the disk and with the kernel's driver, without mounting."""
-        return list(properties.problems(values, trial))
+        problems = list(properties.problems(values, trial))
+        if not problems and "Disk" in trial.changed:
+            trial.report_disk_protection(layers.would_be_protected(str(values["Disk"])))
+        return problems
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:

@@ -24,6 +24,7 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.storage import file_locks
+from clussvc.linux.storage.lock_protection import lock_protects
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration
@@ -205,6 +206,7 @@ class VirtualMachine(ServerType):
             problems += [f"Bridges: there is no {each} on this node" for each in _missing_bridges(values)]
         if problems:
             return problems
+        trial.report_disk_protection(_are_disks_protected(values))
         options = shlex.split(str(values["Options"]))
         argv = ["-nodefaults", "-no-user-config", "-display", "none", "-S", "-machine", _model(values), "-m", "16"]
         argv += ["-accel", str(values["Accelerator"]) if os.path.exists("/dev/kvm") else "tcg"]
@@ -232,6 +234,7 @@ class VirtualMachine(ServerType):
 
     def start(self) -> None:
         """Resume the guest after a live migration, or else boot it."""
+        self.resource.report_disk_protection(_are_disks_protected(self.values))
         live_migration, migration = self.resource.journey, QemuMigration(self.resource)
         arrived = self._qemu is not None and live_migration is not None and migration.has_arrived(live_migration.epoch)
         migration.forget()
@@ -499,6 +502,15 @@ def _default_cpu(values: Values) -> tuple[str, ...]:
 
 def _missing_bridges(values: Values) -> list[str]:
     return sorted({each.partition("=")[0] for each in items(values, "Bridges")} - {x.name for x in rtnetlink.links()})
+
+
+def _are_disks_protected(values: Values) -> bool:
+    """Return whether QEMU's locks protect all images. One on a disk of the group is as safe as that disk."""
+    options = shlex.split(str(values["Options"]))
+    added = (value for name, value in itertools.pairwise(options) if f"-{name.lstrip('-')}" in DISK_OPTIONS)
+    if not all(HARMLESS_DRIVE.search(value) for value in added):
+        return False
+    return all(lock_protects(disk) for disk in items(values, "Disks") if disk.startswith("/"))
 
 
 def _disk_problems(disks: Iterable[Path]) -> list[str]:
