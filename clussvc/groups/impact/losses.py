@@ -157,7 +157,8 @@ def _weaker_commits(before: Config, after: Config, now: Forecast, then: Forecast
         if _blocks_commits(after, primary, then) and not _blocks_commits(before, earlier, now):
             text = f"{primary.name} would acknowledge no commits until another of its replicas runs."
             yield Caution(code="commits-blocked", text=text)
-        if durability_of(before, earlier).is_strict_by_default and not durability_of(after, primary).strict:
+        is_unset = "Strict" not in primary.private
+        if is_unset and durability_of(before, earlier).strict and not durability_of(after, primary).strict:
             text = f"{primary.name} would acknowledge commits that only one machine has, while no replica is in sync."
             yield Caution(code="redundancy-lost", text=text)
 

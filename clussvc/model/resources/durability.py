@@ -14,8 +14,6 @@ DELAY_MAX_S: Final = 2_147_483
 """The limit of recovery_min_apply_delay."""
 STRICT_NODES_MIN: Final = 3
 """With this many nodes that can hold a synchronous replica, an unset ``Strict`` means strict mode."""
-STRICT_BY_DEFAULT: Final = 2
-"""The effective value of ``Strict`` in that case. Administrators can set only 0 and 1."""
 
 Value = TypeVar("Value")
 
@@ -73,8 +71,12 @@ def node_entries(values: Values, name: str) -> dict[str, str]:
 
 def with_default_strict(values: Mapping[str, Value], data_nodes: int) -> dict[str, Value | int]:
     """Return the effective properties of a primary. ``data_nodes`` counts the primary's node too."""
-    is_default = values.get("Strict") is None and not values.get("Asynchronous") and data_nodes >= STRICT_NODES_MIN
-    return {**values, "Strict": STRICT_BY_DEFAULT} if is_default else dict(values)
+    if values.get("Strict") is not None or values.get("Asynchronous") or data_nodes < STRICT_NODES_MIN:
+        return dict(values)
+    if int(str(values.get("SynchronousCount") or 0)) >= data_nodes - 1:
+        # Such a count means all replicas. With it, strict mode would block commits after the loss of any one node.
+        return {**values, "Strict": 1, "SynchronousCount": 0}
+    return {**values, "Strict": 1}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,8 +86,6 @@ class Durability:
     count: int = 0
     """How many replicas a commit waits for. 0 means all that are in sync."""
     strict: bool = False
-    is_strict_by_default: bool = False
-    """Whether ``strict`` is the default. Commits then need only one replica, whatever ``count`` is."""
     asynchronous: bool = False
     lag_bytes_max: int = LAG_BYTES_MAX
 
@@ -96,7 +96,6 @@ class Durability:
         return cls(
             count=count,
             strict=strict,
-            is_strict_by_default=values.get("Strict") == STRICT_BY_DEFAULT,
             asynchronous=bool(values.get("Asynchronous")) and not (count or strict),
             lag_bytes_max=int(str(values.get("MaxLagMB") or 0)) << 20 or LAG_BYTES_MAX,
         )
@@ -104,8 +103,6 @@ class Durability:
     @property
     def minimum(self) -> int:
         """The number of replicas without which no commit is acknowledged."""
-        if self.is_strict_by_default:
-            return 1
         return max(self.count, 1) if self.strict else 0
 
     @property
@@ -118,15 +115,14 @@ class Durability:
 
     @property
     def remark(self) -> str:
-        """The mode as the primary's status shows it. Empty for the default mode."""
+        """The mode as the primary's status shows it. Empty if commits wait for whichever replicas are in sync."""
         if self.asynchronous:
             loss = "a failover loses the commits that the next primary lacks"
             return f"{REMARK_PREFIX}no replica (Asynchronous=1): {loss}"
-        is_chosen = self.strict and not self.is_strict_by_default
-        if not self.count and not is_chosen:
+        if not self.count and not self.strict:
             return ""
         which = f"any {self.count} of the" if self.count else "all"
-        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if is_chosen else ''}"
+        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if self.strict else ''}"
 
     def read_quorum(self, nodes: frozenset[str]) -> int:
         """Return the read quorum that this mode needs for a synchronous set, which includes the primary."""

@@ -147,7 +147,7 @@ def set_node(
             session.require_force(f"Without {node}, too few replicas are in sync, and strict mode blocks all commits.")
         elif not left:
             session.require_force(f"Without {node}, {replicas.group} has no replica that can take over.")
-        elif replicas.durability(before).is_strict_by_default and len(left) + 1 < STRICT_NODES_MIN:
+        elif replicas.durability(before).strict and before.get("Strict") is None and len(left) + 1 < STRICT_NODES_MIN:
             session.note(f"{replicas.group} now has two data nodes. If one fails, the other commits alone.")
     replicas.set({name: value or None for name, value in changes.items()})
     if session.whatif:
@@ -225,7 +225,7 @@ def _is_effective(replicas: Replicas, values: Mapping[str, Any]) -> bool:
     text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
     if _distant(replicas, values) & {each["name"] for each in replicas.nodes if each["in_sync"]}:
         return False
-    return resource["state"] == "Online" and durability_remark(text) == Durability.of(values).remark
+    return resource["state"] == "Online" and durability_remark(text) == replicas.durability(values).remark
 
 
 def _await_mode(replicas: Replicas, values: Mapping[str, Any]) -> None:

@@ -104,7 +104,7 @@ def begin_term(resource: Resource) -> Copies:
         ServiceLink(resource.run_folder.parent).request("set", "", "forever", view.record_attribute, "announced", "0")
     copies = resource.tell_copies(None)
     if isinstance(resource.properties, PropertyBag):
-        resource.properties.take_latest(["Strict"])  # The monitor applies no change during a start.
+        resource.properties.take_latest(["Strict", "SynchronousCount"])  # The monitor applies no change during a start.
     return copies
 
 

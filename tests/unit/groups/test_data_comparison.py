@@ -18,7 +18,7 @@ from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.resources.switchover import DataReport, PrimaryRecord, ReplicaReport, encode_record
 from clussvc.model.states import ResourceState
 from clussvc.replication.rules.comparison import compare, digest
-from clussvc.replication.rules.strictness import durability_of, missing_strict_replicas
+from clussvc.replication.rules.strictness import durability_of, missing_strict_replicas, with_strictness
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
 
@@ -183,6 +183,11 @@ def test_an_unset_strict_means_one_replica_from_three_data_nodes_on(values, owne
     world = service(term=1, in_step=(1,), private={"Of": "DB", **values}, possible_owners=owners)
     happen(world, "NODE3 dies")
     assert missing == missing_strict_replicas(world.config, world.config.resources["LEAD"])
+
+
+def test_the_default_of_strict_is_a_value_that_the_monitor_accepts():
+    config = service(term=1, in_step=(1,)).config
+    assert {"Strict": 1} == with_strictness(config, config.resources["LEAD"], {})
 
 
 def test_a_service_without_a_synchronous_set_is_not_strict():
