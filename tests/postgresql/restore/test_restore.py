@@ -133,7 +133,7 @@ def test_restore_before_a_switchover_then_into_the_abandoned_branch_then_undo(si
     undone = site.do("restore", "--undo", "--force")
     assert_everywhere(site, "14")
     site.do("discard", first["kept"], "--force")
-    assert [undone["kept"]] * 3 == [each["label"] for each in site.do("kept")]
+    assert [undone["kept"]] * 3 == [each["label"] for each in site.do("kept") if each["version"]]
     assert not list(site.lab[1].directory.glob(f"sql/*{first['kept']}*"))
 
 

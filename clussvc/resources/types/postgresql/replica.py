@@ -31,6 +31,7 @@ from clussvc.replication.restore_tests.contract import Restored, RestoreTest, Re
 from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, concerns_only_tests
 from clussvc.replication.rules.takeover import Backlog
 from clussvc.replication.sdk.kept_data import KeptData
+from clussvc.replication.sdk.switchover import is_in_sync
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resource_manager.value_rules import check_absolute
@@ -412,9 +413,11 @@ class PostgreSQLReplica(RestoreTestable):
         return position_text(self._follower.lineage().end)
 
     def has_position(self, position: str) -> bool:
-        """Compare the received WAL. A restored backup is exempt, because its promotion needs a confirmation."""
+        """Compare the received WAL. A restored backup in the synchronous set is exempt: it awaits a confirmation."""
         assert self._follower is not None
-        return origin_of(self._layout) is Origin.RESTORE or self._follower.lineage().contains(parse_position(position))
+        if origin_of(self._layout) is Origin.RESTORE and is_in_sync(self.resource):
+            return True
+        return self._follower.lineage().contains(parse_position(position))
 
     def connection_problem(self) -> str:
         """Log in through the socket's path. A replica that is being repaired is out of sync."""

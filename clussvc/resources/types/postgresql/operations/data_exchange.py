@@ -154,10 +154,9 @@ def commit_exchange(run: Run, _: None) -> None:
     groups.stop(run, database)
     if state.get("resumed") and database.job(node, "restore.inspect")["journal"]["phase"] != "installed":
         return  # A promotion has finished meanwhile, and its commits must stay.
-    if recorded_in_sync(database):
-        run.change(api.resource.force_leader(database.primary, node))
-    else:
+    if not recorded_in_sync(database):
         run.change(database.change_of({"Initialize": 0}, database.primary))
+    run.change(api.resource.force_leader(database.primary, node))
     for other in database.nodes:
         if other["name"] != node and (other["up"] or other["name"] in state["up"]):
             try:

@@ -12,7 +12,7 @@ from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
 from clussvc.replication.operations import groups
 from clussvc.replication.operations.creation import create_once, group_exists
-from clussvc.replication.operations.database import usage_error
+from clussvc.replication.operations.database import recorded_in_sync, usage_error
 from clussvc.replication.operations.replica_set import failure, set_private
 from clussvc.replication.operations.reports import Findings, require_force, set_outcome
 from clussvc.replication.operations.repository import require_pairs
@@ -111,7 +111,7 @@ def plan_promotion(cluster: Planner, group: str, when_source_stops: bool = False
         note = f"{group} would be promoted as soon as its source shuts down."
     elif cluster.is_preview:
         wal = _newest(database)
-        risks = _risks(wal, is_watched=False)
+        risks = _risks(database, wal, is_watched=False)
         note = " ".join([*risks, f"With --force, {wal['node']} would be promoted."])
     return Plan(
         description=f"promotion of the standby cluster {group}",
@@ -158,17 +158,29 @@ def promote_newest(run: Run, _: None) -> None:
             _end_standby(run, database)
         except Failed as failed:
             raise Aborted(failed.status, failed.message, failed.code) from failed
-    groups.await_primary(run, database)
     wal = run.state["wal"]
+    _skip_absent_nodes(run, database, wal["node"])
+    groups.await_primary(run, database)
     outcome = f"continues from {wal['end']}" if run.state["risks"] else "has every commit of the source"
     advice = "Keep the source stopped. Set up backups with 'cluster postgresql setup-backups'."
     set_outcome(run, wal, f"{database.group} accepts writes on {wal['node']}, and {outcome}.", advice)
 
 
+def _skip_absent_nodes(run: Run, database: Database, node: str) -> None:
+    """Keep the first promotion from waiting for the data of replicas that are not online."""
+    if not _absent_nodes(database) or recorded_in_sync(database):
+        return
+    try:
+        run.change(api.resource.force_leader(database.primary, node))
+    except Failed:
+        if not recorded_in_sync(database):  # Otherwise the promotion has begun meanwhile.
+            raise
+
+
 def _end_standby(run: Run, database: Database) -> None:
     wal = _newest(database)
     is_watched = run.state.get("watched") == wal["position"] and wal["silent_s"] <= WATCHED_S
-    risks = _risks(wal, is_watched=is_watched)
+    risks = _risks(database, wal, is_watched=is_watched)
     require_force(risks, force=run.arguments["force"])
     run.save(stopped=True)
     groups.stop(run, database, database.group)
@@ -183,6 +195,11 @@ def _online_nodes(database: Database) -> list[str]:
     if not nodes:
         raise failure(f"No replica of {database.group} is online. See 'cluster postgresql status'.", "no-data")
     return nodes
+
+
+def _absent_nodes(database: Database) -> list[str]:
+    database.refresh()
+    return [name for name in database.names() if name not in database.names("role")]
 
 
 def _newest(database: Database) -> dict[str, Any]:
@@ -209,7 +226,7 @@ def _await_streaming(database: Database) -> dict[str, Any]:
     )
 
 
-def _risks(wal: Mapping[str, Any], *, is_watched: bool) -> list[str]:
+def _risks(database: Database, wal: Mapping[str, Any], *, is_watched: bool) -> list[str]:
     """Return what a promotion could lose. ``is_watched`` means that the operation has seen the stream end."""
     if wal["source_running"]:
         return ["The source is still running, so there would be two primaries whose data diverge. Stop it first."]
@@ -223,7 +240,8 @@ def _risks(wal: Mapping[str, Any], *, is_watched: bool) -> list[str]:
     commit = f", with a last commit at {wal['last_commit']}" if wal["last_commit"] else ""
     return [
         f"The WAL received from the source ends without a clean shutdown, at {wal['end']}{commit}. Later commits"
-        " would be lost. Make sure that the source is stopped and stays stopped."
+        " would be lost. Make sure that the source is stopped and stays stopped.",
+        *(f"The replica on {node} is not online, and may have more WAL." for node in _absent_nodes(database)),
     ]
 
 
