@@ -11,6 +11,7 @@ import pytest
 from cluster_cli.lab.lab import NETWORK, PREFIX, WaitTimeout
 from tests.mariadb.support import ADDRESS, MOUNT_POINT, NEEDS_MARIADB, Database, Writer
 from tests.mariadb.test_backup_tool import finished_second
+from tests.mariadb.test_operation import replica_group
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB
@@ -77,9 +78,8 @@ def test_the_latest_commit_is_restored_in_place_and_into_a_copy(database, reposi
     remove(copy)
 
 
-def test_strict_mode_commits_after_a_restore_and_its_undo_although_a_client_keeps_writing(database, repository):
+def test_commits_resume_after_a_restore_and_its_undo_although_they_block_during_the_clone(database, repository):
     database.roles()
-    database.command("replica", "durability", "DB", "--strict", "--force")
     writer = Writer(database.lab, ADDRESS)
     try:
         for option in ("--latest", "--undo"):
@@ -90,7 +90,23 @@ def test_strict_mode_commits_after_a_restore_and_its_undo_although_a_client_keep
         raise WaitTimeout(f"{error}\n{database.member().cluster('status').stdout}") from None
     finally:
         writer.stop()
-        database.command("replica", "durability", "DB", "--no-strict", "--force")
+
+
+def test_backups_are_set_up_and_taken_while_commits_block(database, repository):
+    primary, *replicas = database.settle()
+    groups = [replica_group(database, node) for node in replicas]
+    with database.writing() as writer:
+        try:
+            for group in groups:
+                database.command("group", "stop", group, "--force", "--timeout", "60")
+            blocked = "SELECT COUNT(*) > 0 FROM information_schema.processlist WHERE info LIKE 'insert%'"
+            database.wait_for_result(primary, blocked, "1")
+            database.command("mariadb", "setup-backups", "DB", "--keep", "3")
+            database.command("mariadb", "backup", "DB")
+        finally:
+            for group in groups:
+                database.command("group", "start", group, "--timeout", "60")
+        writer.wait_for_commits()
 
 
 def remove(database):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -22,6 +23,7 @@ from clussvc.plugin.operations import (
     run_job,
     waits,
 )
+from clussvc.replication.operations.replica_set import start_time
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
 
@@ -81,6 +83,7 @@ def plan_adoption(cluster: Planner, group: str, node: str, data: str, creation: 
         warnings = source["warnings"]
         notes = [f"The data would move from {data} on {node} to {source['target']}."]
         notes.append(f"Its Settings would be: {', '.join(source['values']['Settings'])}.")
+        notes.append("With three or more nodes, commits would wait until the first replica is cloned.")
     return Plan(
         description=f"adoption of {data} on {node} as {group}",
         steps=[(step, None) for step in (check_adoption, create_groups, move_data_in, start_primary, start_replicas)],
@@ -170,11 +173,11 @@ def move_data_out(run: Run, _: None) -> None:
 
 
 def start_primary(run: Run, _: None) -> None:
-    """Start the server, and promote it. The other replicas stay offline, so no other node can take over yet."""
+    """Start the server, and promote it once the other replicas have reported that they have no data."""
     state = run.state
     run.progress(f"Starting {state['group']} on {state['node']}...")
     instance = run.call(api.group.instance(state["replicas"], state["node"]))
-    _start(run, api.group.online(instance), instance)
+    _start(run, api.group.online(state["replicas"]), instance)
     _start(run, api.group.online(state["group"], state["node"]), state["group"])
 
 
@@ -189,6 +192,17 @@ def stop_groups(run: Run, _: None) -> None:
     for group in _groups_of(run.state):
         run.change(api.group.offline(group))
         waits.require(waits.wait_for(run, "group offline", [group], None), "", "not-offline")
+
+
+def abandon_start(run: Run, _: None) -> None:
+    """Stop the groups, and set the clones aside, which would stand in the way of another attempt."""
+    stop_groups(run, None)
+    state = run.state
+    label = f"failed-adoption-{start_time(run)}"
+    for node in run.call(api.node.status()):
+        if node["name"] != state["node"] and node["state"] == "Up":
+            with contextlib.suppress(Failed):
+                run_job(run, state["replica"], "restore.keep", node=node["name"], label=label, rank=0)
 
 
 def start_replicas(run: Run, _: None) -> None:
@@ -280,7 +294,7 @@ _ADOPTION: Final = (
     Step(check_adoption),
     Step(create_groups, delete_groups),
     Step(move_data_in, move_data_out),
-    Step(start_primary, stop_groups),
+    Step(start_primary, abandon_start),
     Step(start_replicas, point_of_no_return="The database is online. 'cluster status' shows what its replicas lack."),
 )
 _ROLLBACK: Final = (

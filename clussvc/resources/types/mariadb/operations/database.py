@@ -36,11 +36,6 @@ class Database(ReplicatedDatabase):
         folder = self.properties(self.replica)["Folder"]
         return [row["group"] for row in readers if self.properties(row["name"]).get("Folder") == folder]
 
-    @property
-    def is_strict(self) -> bool:
-        """Whether commits block while no replica is in sync."""
-        return bool(self.properties(self.primary).get("Strict"))
-
     def lock(self, cluster: Planner) -> None:
         """Lock all its groups."""
         for name in (self.group, self.replica_group, *self.reader_groups):

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from clussvc.plugin.operations import Kind, Plan, Planner, api
 from clussvc.replication.operations.creation import group_exists
-from clussvc.replication.operations.database import choose_node, is_eligible, recorded_in_sync, usage_error
+from clussvc.replication.operations.database import choose_node, recorded_in_sync, usage_error
 from clussvc.replication.operations.replica_set import failure
 from clussvc.replication.operations.reports import announced, dismissing
 from clussvc.replication.operations.repository import other_repository, time_text, utc_time
@@ -59,10 +59,9 @@ def plan_restore(cluster: Planner, *_: Any, **given: Any) -> Plan:
     has_data = any(data["has_data"] for data in _inspect_nodes(database).values())
     is_used = has_data or bool(recorded_in_sync(database))
     recovery = _check_target(database, state, source)
-    state = replace(state, partner=_partner(database, node, dict.fromkeys(database.names(), 0)))
     effects = [_summary(state, recovery)]
     if is_used:
-        effects += _effects(database, state, "its present contents" if source else _lost_commits(target))
+        effects += _effects(database, "its present contents" if source else _lost_commits(target))
     state = replace(state, has_data=has_data, is_latest=given["latest"] and not source)
     description = f"restore of {database.group}"
     return announced(description, steps.IN_PLACE, STATE.encode(state), effects, recovery, is_risky=is_used)
@@ -109,24 +108,15 @@ def plan_undo(cluster: Planner, group: str, label: str | None = None, node: str 
         group=group,
         node=chosen,
         use=label,
-        partner=_partner(database, chosen, ranks),
         has_data=any(data["has_data"] for data in nodes.values()),
         archives=bool(database.properties().get("BackupStanza")),
         result={"label": label},
     )
     effects = [f"Plan: revert {group} to the kept data {label} on {chosen}."]
-    effects += _effects(database, state, "all commits since then")
+    effects += _effects(database, "all commits since then")
     description = f"return of {group} to the kept data {label}"
     details = {"label": label, "node": chosen}
     return announced(description, steps.EXCHANGE, STATE.encode(state), effects, details, is_risky=True)
-
-
-def _partner(database: Database, primary: str, ranks: Mapping[str, int]) -> str:
-    """In strict mode, return the node of the highest rank that can acknowledge the new primary's commits."""
-    if not database.is_strict:
-        return ""
-    able = [node["name"] for node in database.nodes if is_eligible(node) and node["name"] != primary]
-    return str(max((name for name in able if name in ranks), key=ranks.__getitem__, default=""))
 
 
 def _inspect_nodes(database: Database) -> dict[str, Any]:
@@ -155,12 +145,12 @@ def _lost_commits(target: Mapping[str, Any]) -> str:
     return "all commits that are not in the archive of that timeline"
 
 
-def _effects(database: Database, state: RestoreState, lost: str) -> list[str]:
+def _effects(database: Database, lost: str) -> list[str]:
     down = [node["name"] for node in database.nodes if not node["up"]]
+    blocking = ", and commits wait" if database.durability().strict else ""
     return [
         f"This discards {lost}, and disconnects all clients. The present data are kept.",
-        "Until a replica is in sync again, there is no failover.",
-        *([steps.STRICT_WARNING] if database.is_strict and not state.partner else []),
+        f"Until a replica is in sync again, there is no failover{blocking}.",
         *(f"{name} is down. If its data differ when it returns, it keeps them and is cloned." for name in down),
     ]
 

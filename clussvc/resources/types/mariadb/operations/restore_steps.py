@@ -20,10 +20,6 @@ from clussvc.replication.operations.repository import other_repository, time_tex
 from clussvc.resources.types.mariadb.operations.adoption import Creation
 from clussvc.resources.types.mariadb.operations.database import Database, abort_job
 
-STRICT_WARNING: Final = (
-    "Strict durability blocks commits until a replica is cloned, and a blocked commit holds up the clone."
-    " Turn it off until then."
-)
 _NOT_INHERITED: Final = ("event_scheduler", "extra_port", "_log_file", "server_audit_file_path")
 """With settings that end so, a copy would run the original's jobs, or use its ports and files."""
 
@@ -44,8 +40,6 @@ class RestoreState:
     """The directory of a new group."""
     use: str = ""
     """The label of the kept data to return to."""
-    partner: str = ""
-    """In strict mode, a second node that gets the same data. No clone can finish while commits wait for a replica."""
     started: tuple[str, ...] | None = None
     primary: str = ""
     """With ``started``: what ran before the database was stopped."""
@@ -87,27 +81,17 @@ def _stage(run: Run, *, resume: bool) -> None:
     source = other_repository(state.origin, run.arguments)
     arguments = {"target": state.target, "source": source, "folder": state.folder, "resume": resume}
     result = Database(run, state.origin).job(state.node, "restore.stage", **arguments)
-    state = replace(state, result=result)
-    if state.partner and not _attempt(run, Database(run, state.origin), state.partner, "restore.stage", **arguments):
-        _discard_on(run, state.partner)
-        state = replace(state, partner="")
-    STATE.save(run, state)
+    STATE.save(run, replace(state, result=result))
 
 
 def discard_staged(run: Run, _: None) -> None:
     """End the recovery, and delete its data. If the node is down, its next restore does."""
     state = STATE.load(run)
-    for node in filter(None, (state.node, state.partner)):
-        _discard_on(run, node)
-
-
-def _discard_on(run: Run, node: str) -> None:
-    state = STATE.load(run)
-    abort_job(run, node, "restore.stage")
+    abort_job(run, state.node, "restore.stage")
     origin = Database(run, state.origin)
-    if node in origin.names("up"):
+    if state.node in origin.names("up"):
         with contextlib.suppress(Failed):
-            origin.job(node, "restore.discard_staged", folder=state.folder)
+            origin.job(state.node, "restore.discard_staged", folder=state.folder)
 
 
 def create_copy(run: Run, _: None) -> None:
@@ -165,6 +149,14 @@ def install_data(run: Run, _: None) -> None:
         ranks = {name: 2 if name == database.owner else 1 for name in recorded_in_sync(database)}
         STATE.save(run, replace(state, ranks=ranks))
     database.job(state.node, "restore.install", use=state.use, label=_kept_label(run), rank=ranks.get(state.node, 0))
+    if state.folder:
+        _force_node(run, database, state)
+
+
+def _force_node(run: Run, database: Database, state: RestoreState) -> None:
+    """Skip the comparison of replicas, which would prefer newer data, or wait for a node that is down."""
+    if state.ranks or state.has_data or not all(node["up"] for node in database.nodes):
+        run.change(api.resource.force_leader(database.primary, state.node))
 
 
 def commit_exchange(run: Run, _: None) -> None:
@@ -173,26 +165,20 @@ def commit_exchange(run: Run, _: None) -> None:
     database = Database(run, state.group)
     groups.stop(run, database)
     ranks = state.ranks or {}
-    if ranks:
-        run.change(api.resource.force_leader(database.primary, state.node))
+    _force_node(run, database, state)
     for node in database.names("up"):
-        if node == state.partner:
-            arguments = {"use": state.use, "label": _kept_label(run), "rank": ranks.get(node, 0)}
-            _attempt(run, database, node, "restore.install", **arguments)
-        elif node != state.node:
+        if node != state.node:
             _attempt(run, database, node, "restore.keep", label=_kept_label(run), rank=ranks.get(node, 0))
     if state.archives:
         _attempt(run, database, state.node, "backup.abandon_timeline")
 
 
-def _attempt(run: Run, database: Database, node: str, job: str, **arguments: Any) -> bool:
+def _attempt(run: Run, database: Database, node: str, job: str, **arguments: Any) -> None:
     """Run a job whose failure must not keep the database down. A replica with other data keeps them by itself."""
     try:
         database.job(node, job, **arguments)
     except Failed as failed:
         run.progress(failed.message)
-        return False
-    return True
 
 
 def start_database(run: Run, _: None) -> None:
@@ -214,8 +200,8 @@ def start_database(run: Run, _: None) -> None:
         lines.append(f"Its last recovered commit is from {time_text(result['last_commit_s'])}.")
     if result.get("prepared"):
         lines.append("It has prepared XA transactions. List them with XA RECOVER, and commit them or roll them back.")
-    if database.is_strict and not state.partner:
-        lines.append(STRICT_WARNING)
+    if database.durability().strict and len(database.names("in_sync")) < 2:
+        lines.append("Commits wait until a replica has been cloned.")
     if kept:
         lines.append(f"The previous data are kept as {kept}, until 'cluster mariadb discard' deletes them.")
     if not is_archived:
