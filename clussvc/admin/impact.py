@@ -66,7 +66,7 @@ def consequences(
     if what_if.holds:
         what_if = replace(what_if, doubts=tuple(readiness_warnings(before, checked.config)))
     impact = assess(compared, of_document=of_document, more=more)
-    impact = with_run_cautions(before, impact, wall_ms())
+    impact = with_run_cautions(before, updates, impact, wall_ms())
     if after.nodes != before.nodes and (hidden := _unused_default_group(after)):
         # The group only follows a node that is drained, stopped or resumed. A move that was asked for is shown.
         what_if = _without_group(hidden, what_if)

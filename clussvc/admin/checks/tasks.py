@@ -35,5 +35,5 @@ def running_task_notes(config: Config, update: Update, now_ms: int) -> list[str]
     if sets_only_private or not running_tasks(config):
         return []
     projection = project(config, Changed(updates=(update,)), now_ms=now_ms)
-    impact = with_run_cautions(config, assess(Comparison.of(config, projection)), now_ms)
+    impact = with_run_cautions(config, [update], assess(Comparison.of(config, projection)), now_ms)
     return [caution.text for caution in impact.warnings if caution.code == TASK_RUNNING]

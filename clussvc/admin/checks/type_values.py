@@ -93,7 +93,10 @@ def with_initial_values(access: ClusterAccess, config: Config, resource: Resourc
     """Return the private properties of a new resource, with those that its type wants to store from the start."""
     desired = replace(resource, private={name: value for name, value in given.items() if value is not None})
     (answer,) = access.call_hook(config, HookCall(hook="initial_values", resources=(desired,)))
-    return {**given, **{name: value for name, value in answer.values.items() if given.get(name) in (None, "")}}
+    present = given
+    if isinstance(access, DryRun) and access.restoring:  # The resource is not new, and has run with the defaults.
+        present = complete_private(type_of(config, desired), desired.private)
+    return {**given, **{name: value for name, value in answer.values.items() if present.get(name) in (None, "")}}
 
 
 def verdict_notes(access: ClusterAccess, before: Config, after: Config) -> Iterator[str]:

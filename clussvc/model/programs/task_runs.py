@@ -153,3 +153,14 @@ def _from_last_run(text: str) -> TaskRecord:
 
 def _iso(at_ms: int) -> str:
     return datetime.fromtimestamp(at_ms / 1_000, UTC).isoformat(timespec="milliseconds")
+
+
+def stop_wait_ms(values: Mapping[str, object], pending_timeout_ms: int, *, is_shutdown: bool) -> int | None:
+    """Return how long a planned stop waits for a run; None for as long as its TimeLimit lets it run.
+
+    A shutdown cannot wait that long, because systemd would power the machine off with the rest of the group running.
+    """
+    timeout_s = values.get("StopTimeout")
+    if isinstance(timeout_s, int):
+        return 1_000 * timeout_s
+    return pending_timeout_ms if is_shutdown or values.get("IfInterrupted") == "run" else None

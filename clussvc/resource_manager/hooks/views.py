@@ -54,6 +54,11 @@ class ClusterView:
         """The functional level."""
         return self._config.level
 
+    @property
+    def time_zone(self) -> str:
+        """The cluster's property TimeZone, which may be empty."""
+        return self._config.time_zone
+
     @cached_property
     def nodes(self) -> tuple[NodeView, ...]:
         """All members."""

@@ -65,7 +65,7 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "PostgreSQL Leader": ("postgresql.primary:PostgreSQLPrimary", 4),
     "PostgreSQL Reader": ("postgresql.reader:PostgreSQLReader", 3),
     "Print Spooler": ("printing.print_spooler:PrintSpooler", 2),
-    "Scheduled Task": ("application.scheduled_task:ScheduledTask", 3),
+    "Scheduled Task": ("application.scheduled_task:ScheduledTask", 4),
     "Virtual Machine": ("vm.virtual_machine:VirtualMachine", 2),
 }
 """The built-in types by stored name: ``module:class`` below this package, and the version of the declaration.

@@ -25,8 +25,8 @@ STOPS = [
     "resource stop Job",
     "resource restart Job",
     "node drain NODE2",
-    "node stop NODE2",
 ]
+SHUTDOWNS = ["node stop NODE2", "stop --all"]
 
 
 @pytest.fixture
@@ -71,7 +71,9 @@ def test_a_task_is_degraded_until_a_run_succeeds(user):
 
 def test_every_preview_of_a_stop_names_the_run(user):
     record_run(user)
-    for line in [*STOPS, "stop --all", "deploy Job MemoryLimit=64"]:
+    for line in [*STOPS, "deploy Job MemoryLimit=64"]:
+        assert "Its stop waits until the run ends" in output(user, f"{line} --dry-run"), line
+    for line in SHUTDOWNS:
         assert "Its stop waits up to 3min" in output(user, f"{line} --dry-run"), line
     assert "Task Job" not in output(user, "node drain NODE3 --dry-run")
     assert "finishes with the previous values" in output(user, "deploy Job CommandLine=false --dry-run")
@@ -81,7 +83,7 @@ def test_every_preview_of_a_stop_names_the_run(user):
 def test_a_stop_names_the_run(user, line):
     record_run(user)
 
-    assert "Its stop waits up to 3min" in output(user, line)
+    assert "Its stop waits until the run ends" in output(user, line)
 
 
 @pytest.mark.parametrize(
@@ -100,11 +102,37 @@ def test_the_run_is_named_once_and_before_the_change(user, line, monkeypatch):
 
 def test_a_stop_that_would_lose_the_run_needs_force(user):
     record_run(user, 3_600_000, outcome=Outcome.SUCCEEDED)
+    user.run("cluster resource set Job StopTimeout=3min")
     record_run(user)
-    for line in STOPS:
+    for line in [*STOPS, SHUTDOWNS[0]]:
         assert "raise its StopTimeout. Nothing was changed; add --force" in output(user, line), line
 
     user.run("cluster resource set Job StopTimeout=2h", "cluster group stop JOBS")
+
+
+def test_a_shutdown_needs_force_unless_the_run_is_known_to_be_short(user):
+    record_run(user)
+    assert "set its StopTimeout. Nothing was changed; add --force" in output(user, "node stop NODE2")
+
+    record_run(user, 2_000, outcome=Outcome.SUCCEEDED)
+    record_run(user)
+    user.run("cluster node stop NODE2")
+
+
+def test_only_new_tasks_take_the_time_zone_of_the_cluster(user, tmp_path):
+    def zones():
+        return [user.access.config().resource_named(name).private.get("TimeZone") for name in ("Job", "New")]
+
+    task = "{Type: Scheduled Task, Parameters: {CommandLine: 'true', Schedule: '@daily'}}"
+    (tmp_path / "jobs.yaml").write_text(f"groups:\n  JOBS:\n    Resources:\n      Job: {task}\n      New: {task}")
+    user.run("cluster config set TimeZone=Europe/Berlin", f"cluster config apply {tmp_path}/jobs.yaml")
+    assert [None, "Europe/Berlin"] == zones()
+
+    user.run("cluster config set TimeZone=Asia/Tokyo", f"cluster config apply {tmp_path}/jobs.yaml --prune --force")
+    assert [None, "Europe/Berlin"] == zones()
+
+    user.run("cluster resource stop Job", "cluster resource delete Job --force", "cluster config undo last --force")
+    assert [None, "Europe/Berlin"] == zones()
 
 
 def test_no_task_gets_into_a_parallel_group(user, tmp_path):
@@ -141,6 +169,7 @@ def test_patching_names_a_run_and_waits_for_a_long_one_that_begins_later():
     world.send(api.resource.delete("Job"))
     world.send(api.resource.create("Job", "Scheduled Task", group))
     world.send(api.resource.set_private("Job", [assigned("CommandLine", "true"), assigned("Schedule", "@daily")], []))
+    world.send(api.resource.set_private("Job", [assigned("StopTimeout", 180)], []))
     world.send(api.resource.online("Job"))
     record_run(world)
     assert "Its stop waits" in str(world.send(api.operation.preview(api.patch.run()))["warnings"])

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar, Final
 
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.programs.task_runs import (
@@ -21,7 +22,9 @@ from clussvc.model.programs.task_runs import (
     TASK_TYPE,
     TaskRecord,
     parse_last_run,
+    stop_wait_ms,
 )
+from clussvc.model.states import StateChangeReason
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES
 from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
@@ -37,9 +40,11 @@ from clussvc.resources.types.application.preparation import await_preparations, 
 from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
 from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.task.runner import STOP_GRACE_MS, Runner
+from clussvc.resources.types.task.runner import STOP_GRACE_MS, STORE_TIMEOUT_MS, Runner
 
 CHOICES: Final = ("run", "skip")
+STOP_POLL_MS: Final = 500
+_UTC: Final = ("", "UTC", "Etc/UTC")
 _RELOADED: Final = (
     "Group",
     ENVIRONMENT,
@@ -79,7 +84,11 @@ class ScheduledTask(ResourceType):
                 name="Schedule", kind="S", required=True, doc="Five fields as in a crontab, @daily, or: every 15m."
             ),
             PropertyInfo(
-                name="TimeZone", kind="S", default="UTC", doc="The time zone of the schedule, such as Europe/Berlin."
+                name="TimeZone",
+                kind="S",
+                default="UTC",
+                doc="The time zone of the schedule, such as Europe/Berlin. A new task takes the cluster's.",
+                state="learned",
             ),
             PropertyInfo(name="User", kind="S", default="", doc="The user that runs the program; empty: root."),
             PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
@@ -110,7 +119,8 @@ class ScheduledTask(ResourceType):
                 name="StopTimeout",
                 kind="D",
                 maximum=86_400,
-                doc="Seconds for which a planned stop waits for a run to finish. If unset: PendingTimeout.",
+                doc="Seconds for which a planned stop waits for a run to finish. If unset, it waits until the run "
+                "ends; at a shutdown or with IfInterrupted=run, for PendingTimeout.",
                 unit="s",
                 level=TASK_LEVEL,
             ),
@@ -134,7 +144,7 @@ class ScheduledTask(ResourceType):
                 state="volatile",
             ),
         ),
-        version=3,
+        version=4,
         reloadable=True,
     )
     processes_only = True
@@ -172,6 +182,12 @@ class ScheduledTask(ResourceType):
             yield Verdict.effect("")
         elif change.old is not None and change.changed and not change.needs_restart:
             yield Verdict.effect(f"Task {change.new.name!r} applies {', '.join(change.changed)} from its next run on.")
+
+    @classmethod
+    def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
+        """Store the cluster's time zone, so that a later change of that shifts no schedule."""
+        zone = resource.cluster.time_zone
+        return {} if zone in _UTC else {"TimeZone": zone}
 
     @classmethod
     def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
@@ -224,16 +240,31 @@ class ScheduledTask(ResourceType):
         return True
 
     def offline(self) -> None:
-        """In a planned stop, wait up to StopTimeout for a run in progress. Then stop it."""
-        if self._runner is None:
+        """In a planned stop, wait for a run in progress. Then stop it."""
+        runner = self._runner
+        if runner is None:
             return
-        wait_ms = self._stop_timeout_ms() if self.resource.reason.is_planned else 0
-        left_ms = self.resource.stop_left_ms(STOP_GRACE_MS, timeout_ms=wait_ms + 2 * STOP_GRACE_MS)
-        has_finished = self._runner.finish(wait_ms)
-        self._runner.abort()
-        if not has_finished and wait_ms:
-            self.resource.report_kill(f"its run had not finished after {wait_ms / 1_000:.0f} s")
-        self._runner.stop_processes(min(left_ms, STOP_GRACE_MS))
+        began_ms = monotonic_ms()
+        if self.resource.reason.is_planned:
+            self._await_run(runner, began_ms)
+        runner.abort()
+        timeout_ms = monotonic_ms() - began_ms + 2 * STOP_GRACE_MS
+        runner.stop_processes(min(self.resource.stop_left_ms(STOP_GRACE_MS, timeout_ms=timeout_ms), STOP_GRACE_MS))
+
+    def _await_run(self, runner: Runner, began_ms: int) -> None:
+        """Wait until the run has ended and is recorded. A change of StopTimeout applies during the wait."""
+        if runner.has_run:
+            self.resource.log_information("the stop waits for the run to finish")
+        while True:
+            limit_ms = self._stop_timeout_ms(runner)
+            waited_ms = monotonic_ms() - began_ms
+            self.resource.stop_left_ms(timeout_ms=max(limit_ms, waited_ms) + 2 * STOP_GRACE_MS)
+            if runner.finish(max(0, min(limit_ms - waited_ms, STOP_POLL_MS))):
+                return
+            if waited_ms >= limit_ms:
+                if limit_ms and runner.has_run:
+                    self.resource.report_kill(f"its run had not finished after {limit_ms / 1_000:.0f} s")
+                return
 
     def terminate(self) -> None:
         """Stop the schedule. The monitor kills a run in progress."""
@@ -246,6 +277,11 @@ class ScheduledTask(ResourceType):
 
     is_alive = looks_alive
 
-    def _stop_timeout_ms(self) -> int:
-        timeout_s = self.resource.properties.latest("StopTimeout")
-        return 1_000 * timeout_s if isinstance(timeout_s, int) else self.resource.pending_timeout_ms
+    def _stop_timeout_ms(self, runner: Runner) -> int:
+        properties = self.resource.properties
+        limit_ms = stop_wait_ms(
+            {name: properties.latest(name) for name in ("StopTimeout", "IfInterrupted")},
+            self.resource.pending_timeout_ms,
+            is_shutdown=self.resource.reason is StateChangeReason.SHUTDOWN,
+        )
+        return runner.time_limit_ms + STORE_TIMEOUT_MS if limit_ms is None else limit_ms

@@ -39,6 +39,8 @@ class Runner:
         self._repeated: TaskRun | None = None
         """An interrupted run that is to start again."""
         self._process: Process | None = None
+        self.time_limit_ms = 1_000 * int(str(values["TimeLimit"]))
+        """The TimeLimit of the latest run."""
         self._stop_signal: int | None = None
         self._in_run = threading.Lock()
         self._wakeup = threading.Event()
@@ -76,15 +78,18 @@ class Runner:
         self._values = values
         self._wakeup.set()
 
+    @property
+    def has_run(self) -> bool:
+        """Whether a run is in progress."""
+        return self._record.unfinished is not None
+
     def finish(self, limit_ms: int) -> bool:
-        """Start no more runs, and wait for the present one. Return whether none is left."""
+        """Start no more runs, and wait for the present one. Return whether it has ended and is recorded."""
         self._finishing.set()
         self._wakeup.set()
-        if self._record.unfinished and limit_ms:
-            self._resource.log_information(f"the stop waits up to {limit_ms / 1_000:.0f} s for the run to finish")
         if self._thread.is_alive():
             self._thread.join(limit_ms / 1_000)
-        return self._record.unfinished is None
+        return not self._thread.is_alive()
 
     def abort(self) -> None:
         """Start and record nothing more. The next start finds a run in progress unfinished."""
@@ -130,6 +135,7 @@ class Runner:
 
     def _run(self, values: Values, now_ms: int, request: int) -> None:
         run = TaskRun(started_ms=now_ms, node=self._resource.node_name, request=request)
+        self.time_limit_ms = 1_000 * int(str(values["TimeLimit"]))
         self._record = self._record.with_start(run)
         self._store()
         self._wait_for_lease()

@@ -40,6 +40,8 @@ class RestoreState:
     """The directory of a new group."""
     use: str = ""
     """The label of the kept data to return to."""
+    partner: str = ""
+    """Unused. It is part of the records of release 0.5.0."""
     started: tuple[str, ...] | None = None
     primary: str = ""
     """With ``started``: what ran before the database was stopped."""

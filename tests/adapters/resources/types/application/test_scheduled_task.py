@@ -18,6 +18,7 @@ from clussvc.resources.types.application.scheduled_task import ScheduledTask
 from clussvc.resources.types.application.settings import unenforceable_limits
 from tests.adapters.resources.conftest import alive, read_pid, spec
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
+from tests.waiting import wait_until
 
 LONG_AGO = "1999-01-01T00:00:00.000+00:00 succeeded"
 RARELY = "every 99999d"
@@ -25,12 +26,14 @@ RARELY = "every 99999d"
 
 
 class Task:
-    def __init__(self, driver, folder, then="true", level=3, **values):
+    def __init__(self, driver, folder, then="true", level=3, pending_timeout_ms=None, **values):
         self.driver, self.file = driver, folder / "runs"
         self.file.touch()
         given = {"CommandLine": f"sh -c 'echo $$ >>{self.file}; {then}'", "Schedule": RARELY, **values}
         self.spec = spec("task", "Scheduled Task", **complete_private(ScheduledTask.info, given))
-        self.spec = replace(self.spec, level=level)
+        self.spec = replace(
+            self.spec, level=level, pending_timeout_ms=pending_timeout_ms or self.spec.pending_timeout_ms
+        )
         self.start()
 
     def start(self):
@@ -180,6 +183,20 @@ def test_a_run_is_interrupted_at_the_stop_timeout_or_by_a_failover(driver, tmp_p
     assert not alive(pid)
     task.start()
     task.notes("interrupted")
+
+
+def test_a_move_waits_beyond_the_pending_timeout_until_the_stop_timeout_is_lowered(driver, tmp_path):
+    task = Task(driver, tmp_path, "sleep 1000", level=4, LastRun=LONG_AGO, pending_timeout_ms=1_000)
+    task.notes("begun")
+    pid = read_pid(task.file)
+    task.take_offline(StateChangeReason.MOVE)
+    until_s = time.monotonic() + 2
+    wait_until(lambda: time.monotonic() > until_s, "PendingTimeout has passed")
+    assert alive(pid)
+
+    task.change(StopTimeout=0)
+    driver.wait_state(task.spec, ResourceState.OFFLINE)
+    assert not alive(pid)
 
 
 def test_the_delayed_record_of_a_former_owner_is_replaced(driver, tmp_path):
