@@ -38,6 +38,7 @@ from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summa
 from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait_of
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.resources.conditions import reload_due_key
 from clussvc.model.resources.failures import (
     IGNORED_FAILURE,
     failed_operation,
@@ -296,14 +297,16 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
 
 
 def _of_reload(config: Config, resource: Resource) -> Progress:
-    """Return whether the running instances have written their changed files."""
+    """Return whether the running instances have written their files and sent the signal."""
     members = resource_instances(config, resource) or (resource,)
-    key = reload_warning(resource.private.get(RELOAD_REQUEST))
+    request = resource.private.get(RELOAD_REQUEST)
+    key = reload_warning(request)
     for member in members:
         node = config.node_name(config.groups[member.group].owned)
         if key in member.warnings:
             return Progress(stage=Stage.FAILED, why=f"Resource '{member.name}' on {node}: {member.warnings[key]}.")
-        if any(map(member.awaits_restart_for, RELOADED_ON_REQUEST)):
+        is_due = member.state is ResourceState.ONLINE and reload_due_key(request) in member.warnings
+        if is_due or any(map(member.awaits_restart_for, RELOADED_ON_REQUEST)):
             return Progress(stage=Stage.PENDING, why=f"Resource '{member.name}' has not reloaded yet.", waits_for=node)
     return Progress(stage=Stage.DONE, why=f"Resource '{resource.name}' has reloaded.")
 

@@ -20,7 +20,7 @@ from clussvc.model.operations import Operation
 from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
-from clussvc.model.resources.conditions import FAILED_ATTEMPT, code_in
+from clussvc.model.resources.conditions import FAILED_ATTEMPT, RELOAD_DUE, code_in
 from clussvc.model.resources.deployments import Revision, RolloutMark
 from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
@@ -512,7 +512,7 @@ class Resource:
         """The distinct texts of the resource's warnings; none while it is offline."""
         if not self.warnings or self.state is ResourceState.OFFLINE:
             return ()
-        hidden = (IGNORED_FAILURE, RESTART_PENDING_KEY, FAILED_ATTEMPT)
+        hidden = (IGNORED_FAILURE, RESTART_PENDING_KEY, FAILED_ATTEMPT, RELOAD_DUE)
         return tuple(dict.fromkeys(text for key, text in self.warnings.items() if code_in(key) not in hidden))
 
     @property

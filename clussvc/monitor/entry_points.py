@@ -18,6 +18,7 @@ from typing import Final, TypeVar
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
+from clussvc.model.resources.conditions import reload_due_key
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOADED_ON_REQUEST, reload_warning
@@ -463,6 +464,7 @@ def _reload_on_request(slot: ResourceSlot, spec: ResourceSpec, instance: Reloads
         warning = f"it was not reloaded: {error.message}. Reload it again once that is fixed"
         handle.raise_warning(reload_warning(before.get(RELOAD_REQUEST)), warning)
     else:
+        handle.clear_lasting_warning(reload_due_key(before.get(RELOAD_REQUEST)))
         handle.log_information("it was reloaded on request")
 
 

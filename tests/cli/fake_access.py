@@ -39,6 +39,7 @@ from clussvc.global_update.updates import (
     ReportStates,
     ReportStops,
     ResourceStatus,
+    SetResourceWarning,
     SetSyncSet,
     SetVoter,
     StartOperation,
@@ -58,6 +59,7 @@ from clussvc.model.operations import running
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
+from clussvc.model.resources.conditions import RELOAD_DUE, code_in
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.resources.replicas import ReplicaStatus
@@ -684,7 +686,15 @@ class FakeAccess:
             if lines and node.up:
                 self._must(ReportStates(node=node.id, incarnation=node.incarnation, lines=tuple(lines)))
                 did = True
-        return did
+        return self._reload() or did
+
+    def _reload(self) -> bool:
+        config = self.config()
+        due = [(one, key) for one in config.resources.values() for key in one.warnings if code_in(key) == RELOAD_DUE]
+        owned = [(one, key, node) for one, key in due if (node := config.groups[one.group].owned) is not None]
+        for resource, key, node in owned:
+            self._must(SetResourceWarning(resource=resource.id, node=node, key=key, text=""))
+        return bool(owned)
 
     def _wanted(self, resource: Resource) -> ResourceState:
         waiting = self.config().groups[resource.group].waiting

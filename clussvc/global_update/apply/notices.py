@@ -22,11 +22,20 @@ from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
 from clussvc.model.outages.network import with_delay
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
-from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL, code_in
+from clussvc.model.resources.conditions import (
+    FAILED_ATTEMPT,
+    FAILED_ATTEMPT_LEVEL,
+    RELOAD_DUE,
+    RELOAD_DUE_LEVEL,
+    code_in,
+    reload_due_key,
+)
 from clussvc.model.resources.data_risks import DATA_LOST, DATA_LOST_LEVEL
 from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.states import ResourceState
+from clussvc.model.user_input.programs import RELOAD_REQUEST
 from clussvc.resource_manager.data_risks import is_move_risk
 from clussvc.resource_manager.known_types import find_type
 
@@ -43,6 +52,7 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
     node = config.node_name(update.node)
     records: tuple[Record, ...] = ()
     has_events = code_in(update.key) != FAILED_ATTEMPT or config.level < FAILED_ATTEMPT_LEVEL
+    has_events = has_events and (code_in(update.key) != RELOAD_DUE or config.level < RELOAD_DUE_LEVEL)
     if has_events and update.text and update.key not in resource.warnings:
         records = _record("resource.warning", resource, node, f"on {node}", update.text, Severity.WARNING)
     is_loss = config.level >= DATA_LOST_LEVEL and code_in(update.key) == DATA_LOST
@@ -109,6 +119,20 @@ def without_reload_failures(config: Config, resource: Resource) -> Config:
     """Clear failed reloads, so that a resource and its instances try the configured values again."""
     failed = [each for each in (resource, *resource_instances(config, resource)) if each.reload_failure is not None]
     return with_resources(config, [replace(each, reload_failure=None) for each in failed])
+
+
+def with_reload_due(config: Config, previous: Resource) -> Config:
+    """Note on the running resource or its instances that a reload is due, if one was requested since ``previous``."""
+    resource = config.resources[previous.id]
+    request = resource.private.get(RELOAD_REQUEST)
+    if config.level < RELOAD_DUE_LEVEL or request in (None, previous.private.get(RELOAD_REQUEST)):
+        return config
+    noted = []
+    for member in resource_instances(config, resource) or (resource,):
+        if member.state is ResourceState.ONLINE:
+            warnings = {key: text for key, text in member.warnings.items() if code_in(key) != RELOAD_DUE}
+            noted.append(replace(member, warnings={**warnings, reload_due_key(request): "a reload was requested"}))
+    return with_resources(config, noted)
 
 
 def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]:

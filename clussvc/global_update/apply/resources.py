@@ -8,7 +8,7 @@ from dataclasses import replace
 from clussvc.compat.resource_events import except_for
 from clussvc.global_update.apply.checkpoints import without_checkpoints
 from clussvc.global_update.apply.groups import check_expected_private
-from clussvc.global_update.apply.notices import as_unproven, without_reload_failures
+from clussvc.global_update.apply.notices import as_unproven, with_reload_due, without_reload_failures
 from clussvc.global_update.apply.ownership import without_failures
 from clussvc.global_update.checks.claims import check_claims
 from clussvc.global_update.checks.eligibility import check_possible_owner
@@ -228,6 +228,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     after = with_resources(config, everywhere)
     if reconfigured and update.private:
         after = with_replaced_values(before, after, resource)
+        after = with_reload_due(after, resource)
     return Accepted(
         config=_with_enabled_state(config, after, changed),
         records=event_records("resource.properties", message, kind="resource", subject=resource.name, because=because),

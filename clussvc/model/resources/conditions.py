@@ -32,7 +32,17 @@ FAILED_ATTEMPT: Final = "(failed attempt)"
 for the next attempts, and nothing else shows it. It is raised from FAILED_ATTEMPT_LEVEL on.
 """
 FAILED_ATTEMPT_LEVEL: Final = 3
+RELOAD_DUE: Final = "(reload due)"
+"""The code of a note that a resource has not carried out a requested reload yet. The request sets it from
+RELOAD_DUE_LEVEL on, and the monitor clears it after a success. Only the wait for the reload shows it.
+"""
+RELOAD_DUE_LEVEL: Final = 5
 CONDITION_CODES: Final = (DURABILITY, NOT_READY, Condition.BUSY.code, Condition.LOADING.code, Condition.LOCKED_OUT.code)
+
+
+def reload_due_key(request: object) -> str:
+    """Return the key of the note for the reload with this number."""
+    return f"{RELOAD_DUE}:{request}"
 
 
 def code_in(key: str) -> str:
