@@ -143,3 +143,41 @@ def test_both_replicas_are_cloned_under_load_while_commits_block(database):
                 database.command("group", "start", group, "--timeout", "90")
             assert 0 == session.wait(60)
     database.sql(primary, "DROP TABLE shop.waiting")
+
+
+def test_a_commit_that_is_cancelled_on_an_isolated_primary_does_not_succeed(database):
+    primary, acknowledger, _ = database.settle()
+    with connect(primary) as committer, connect(primary) as canceller, ThreadPoolExecutor() as pool:
+        primary.mute()
+        try:
+            commit = pool.submit(committer.query, "INSERT INTO shop.numbers VALUES (41)")
+            wait_until(lambda: canceller.query(WAITING), "the commit waits")
+            canceller.query(f"KILL QUERY {committer.thread_id()}")
+            wait_until(lambda: canceller.query("SELECT n FROM shop.numbers WHERE n = 41"), "the commit completes")
+            database.wait_for_result(acknowledger, "SELECT @@read_only", "0")
+        finally:
+            primary.heal()
+        assert isinstance(commit.exception(60), pymysql.OperationalError)
+
+    wait_until(lambda: database.kept(primary), "the former primary is cloned", limit_s=60)
+    assert "" == database.sql(database.settle()[0], "SELECT n FROM shop.numbers WHERE n = 41")
+    assert "@1=41" in primary.run("sh", "-c", f"mariadb-binlog -v {FOLDER}/data.kept-transactions-*/*").stdout
+    database.remove_kept(primary)
+
+
+def test_a_cancelled_commit_succeeds_once_a_replica_has_it(database):
+    primary, *replicas = database.settle()
+    database.command("replica", "durability", "DB", "--strict", "--force")
+    with connect(primary) as committer, connect(primary) as canceller, ThreadPoolExecutor() as pool:
+        for node in replicas:
+            database.signal_server(node, signal.SIGSTOP)
+        try:
+            commit = pool.submit(committer.query, "INSERT INTO shop.numbers VALUES (42)")
+            wait_until(lambda: canceller.query(WAITING), "the commit waits")
+            canceller.query(f"KILL QUERY {committer.thread_id()}")
+            database.wait_for_text("strict mode needs", "status")
+            assert not commit.done()
+        finally:
+            for node in replicas:
+                database.signal_server(node, signal.SIGCONT)
+        assert 1 == commit.result(60)

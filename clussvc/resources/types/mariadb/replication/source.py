@@ -113,6 +113,7 @@ class ReplicationSource:
             self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
             self._replies.release_all()
         self.rule, self._counters = rule, {}
+        self._acknowledging &= rule.replicas
         self._server.accounts.admit(self._server.layout, rule.replicas)
 
     def observe(self) -> Observation:
@@ -172,7 +173,8 @@ class ReplicationSource:
                 self._server.kill()
 
     def _awaited_progress(self) -> dict[str, int] | None:
-        return {node: self._confirmed.get(node, 0) for node in self.rule.replicas} or None
+        """Leave out a replica that has only been invited. It could not take over from a primary that is killed."""
+        return {node: self._confirmed.get(node, 0) for node in self.rule.replicas & self._acknowledging} or None
 
     def _collect(self) -> dict[str, Progress]:
         with self._changed:
