@@ -15,7 +15,12 @@ pytestmark = NEEDS_MARIADB
 
 
 def history(machine):
-    return machine.server.comparable_history(machine.server.probe)
+    return machine.server.history(machine.server.probe)
+
+
+def includes(machine, other):
+    position = other.server.comparable_position(other.server.probe)
+    return machine.server.has_position(machine.server.probe, position)
 
 
 def replace_data(machine, successor):
@@ -82,12 +87,12 @@ def test_all_data_are_kept_if_only_the_relay_log_has_a_transaction(primary, repl
 
 
 def test_data_without_a_history_are_neither_older_nor_newer_than_others(primary, replica):
-    assert not history(primary).contains(history(replica))
-    assert history(replica).contains(history(replica))
+    assert (False, False, True) == (includes(primary, replica), includes(replica, primary), includes(replica, replica))
 
-    replica.follow(primary)
-    assert history(primary).contains(history(replica))
 
-    primary.layout.reset_mark.touch()
-    assert not history(primary).contains(history(replica))
-    assert not history(replica).contains(history(primary))
+def test_data_whose_history_was_erased_are_newer_than_those_of_their_replica(primary, replica):
+    replica.follow(primary).forget()
+    primary.layout.write(primary.layout.reset_mark, str(history(primary)))
+    primary.sql("RESET MASTER", "INSERT INTO shop.t VALUES (1)")
+
+    assert (True, False) == (includes(primary, replica), includes(replica, primary))

@@ -357,14 +357,14 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
     def replication_position(self) -> str:
         """Return the GTID position of the applied transactions."""
         server = self._local.server
-        return str(server.comparable_history(server.probe).position)
+        return str(server.comparable_position(server.probe))
 
     def has_position(self, position: str) -> bool:
         """Compare the applied transactions, after a short wait for those that are arriving."""
         server, wanted = self._local.server, History.parse(position)
-        if not server.comparable_history(server.probe).contains(wanted):
+        if not server.has_position(server.probe, wanted):
             server.probe.query("DO MASTER_GTID_WAIT(%s, 0.02)", position)
-        return server.comparable_history(server.probe).contains(wanted)
+        return server.has_position(server.probe, wanted)
 
     def replication_problem(self) -> str:
         """Return why the replica does not replicate."""

@@ -16,7 +16,6 @@ from clussvc.resources.types.mariadb.replication.watchdog import WAITING, Watchd
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.accounts import ACKNOWLEDGER_PREFIX
 from clussvc.resources.types.mariadb.server.gtid import History
-from clussvc.resources.types.mariadb.server.layout import sync_path
 from clussvc.resources.types.mariadb.server.process import Server
 
 ANSWER_WAIT_S: Final = 0.02
@@ -153,7 +152,8 @@ class ReplicationSource:
         """Return the server's position, or None once its history was erased, because it then uses its GTIDs again."""
         logged = self._server.logged(self._sql)
         self._was_erased |= not logged.contains(self._logged)
-        self._logged = logged
+        if not self._was_erased:
+            self._logged = logged
         return None if self._was_erased else logged.position
 
     def _fail_once_alone(self) -> None:
@@ -165,8 +165,7 @@ class ReplicationSource:
         if self._is_over:
             return
         try:
-            self._server.layout.reset_mark.touch()
-            sync_path(self._server.layout.data)
+            self._server.layout.write(self._server.layout.reset_mark, str(self._logged))
         finally:
             if not self.rule.replicas:
                 self._resource.failed(problem)

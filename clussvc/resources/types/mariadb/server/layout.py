@@ -87,7 +87,7 @@ class Layout:
 
     @property
     def reset_mark(self) -> GuardedPath:
-        """Exists if the history of the data was erased, so that their GTIDs must not be compared with others."""
+        """Holds the former history of the data if that was erased. Their GTIDs may then be in use twice."""
         return self.data / "clussvc-reset"
 
     @property

@@ -153,14 +153,22 @@ class Server:
         """Return the transactions that the server has applied or written."""
         return History.parse(*session.row(_HISTORY).values())
 
-    def comparable_history(self, session: Session) -> History:
-        """Return the history, or a GTID that no other server has if the history does not describe the data.
+    def comparable_position(self, session: Session) -> History:
+        """Return the position, or a GTID that no other server has if the history does not describe the data.
 
         Adopted or restored data may have none, and RESET MASTER erases it. They must not pass for empty or older ones.
         """
         history = self.history(session)
-        if history and not self.layout.reset_mark.exists():
-            return history
+        return history.position if history and not self.layout.reset_mark.exists() else self._unique_position
+
+    def has_position(self, session: Session, position: History) -> bool:
+        """Return whether the data include another server's ``comparable_position``, or an earlier one of their own."""
+        mark = self.layout.reset_mark
+        erased = History.parse(mark.read_text(encoding="ascii")) if mark.exists() else History()
+        return (self.history(session) | erased | self._unique_position).contains(position)
+
+    @property
+    def _unique_position(self) -> History:
         return History((Gtid(_UNUSED_DOMAIN, self.id, 1),))
 
     def logged(self, session: Session) -> History:
