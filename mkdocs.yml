@@ -74,6 +74,7 @@ nav:
           - how-to/existing-services.md
           - how-to/health-checks.md
           - how-to/checkpoints.md
+          - how-to/synced-folders.md
           - how-to/load-balancing.md
           - how-to/other-servers.md
           - how-to/ocf-agents.md

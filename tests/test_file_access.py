@@ -30,6 +30,8 @@ CHECKED = (
     "resource_scripts",
     "examples/static-site/clussvc_static_site",
 )
+RUN_AS_THE_USER = (ROOT / "resource_scripts/helpers/folder_files.py",)
+"""Programs that run as the owner of the files. Root runs them only where it would also run rsync."""
 SYSTEM_DIRECTORIES = ("/proc", "/sys", "/dev/", "/usr/", "/lib", "/bin/", "/sbin/", "/boot/")
 EXPLANATION = re.compile(r"# unguarded: \S+ \S+")
 
@@ -118,6 +120,7 @@ def test_files_are_reached_through_guarded_paths(name):
     top = ROOT / name
     assert top.exists()
     files = sorted(top.rglob("*.py")) if top.is_dir() else [top] if top.suffix == ".py" else []
+    files = [path for path in files if path not in RUN_AS_THE_USER]
 
     calls = [
         f"{path.relative_to(ROOT)}:{line}: {text}" for path in files for line, text in unguarded_calls(path.read_text())

@@ -45,6 +45,11 @@ def has_file_copies(config: Config, resource: Resource) -> bool:
     return bool(resource.in_step) and not type_of(config, resource).leads
 
 
+def copy_status(resource: Resource, node: str) -> str:
+    """Return the last report on a node's copy as a remark in parentheses, or nothing."""
+    return next((f" (it {status.words})" for status in resource.standings if status.node == node and status.words), "")
+
+
 def move_loss(config: Config, resource: Resource) -> str | None:
     """Return why an optional move of the resource's group is not made, or None if it would lose nothing."""
     for text in move_risks(config, resource).values():

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from cluster_cli.templates import SCRIPTS
 from tests.cluster.timing import LONG_LEASE
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
@@ -224,6 +225,15 @@ GUIDES = (
     on_quickstart("how-to/failback.md"),
     on_quickstart("how-to/recovery-times.md"),
     on_quickstart("how-to/checkpoints.md"),
+    on_quickstart(
+        "how-to/synced-folders.md",
+        needs=("rsync",),
+        # The lab has no ssh.
+        substitutions={
+            "Interval=10": "Interval=10 Target=rsync://{node}/srv/uploads",
+            "/usr/share/clussvc/scripts": str(SCRIPTS),
+        },
+    ),
     on_quickstart("how-to/parallel-groups.md"),
     on_quickstart("how-to/group-dependencies.md"),
     on_quickstart("how-to/capacity.md"),

@@ -26,6 +26,7 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import reader_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
+from clussvc.resource_manager.data_risks import move_loss
 
 RETRY_MS: Final = (0, 10_000, 60_000, 300_000)
 """How long a group avoids a node on which it has failed, by its number of recent failovers. After more failovers, and
@@ -86,6 +87,7 @@ def _disadvantages(hosting: Hosting, members: Sequence[Group], node: NodeId, pur
         if node in doubtful and member.owner not in doubtful:
             yield f"{config.node_name(node)} does not reach all nodes on a network that {member.name} needs"
         yield unready_nodes(config, config.resources_of(member.id)).get(node)
+        yield from (move_loss(config, resource) for resource in config.resources_of(member.id))
         yield from (reader_obstacle(config, resource, node) for resource in config.resources_of(member.id))
         if member.owned is not None and member.provider_names and is_wanted(config, member):
             has_say = purpose < Purpose.UNBLOCK and member.id == members[0].id

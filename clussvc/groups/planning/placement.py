@@ -54,6 +54,7 @@ from clussvc.model.messages import Message, extended_reason
 from clussvc.model.states import MoveCause
 from clussvc.replication.rules.sync_set import out_of_sync_reason
 from clussvc.resource_manager.alternatives import permits_group
+from clussvc.resource_manager.data_risks import copy_status, has_file_copies, move_risks, stranded_data
 from clussvc.resource_manager.known_types import is_type_missing
 
 RELATED_FAILURES_MS = 300_000
@@ -98,7 +99,11 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
     for resource in resources:
         if resource.possible_owners is not None and not permits_group(config, resource, node):
             return f"{member.name} is not a possible owner of {resource.name}"
+        if (reason := stranded_data(config, resource, node)) is not None:
+            return reason
         if out_of_sync_reason(config, resource, node) is not None:
+            if has_file_copies(config, resource):
+                return f"{member.name} lacks the last copy of {resource.name}{copy_status(resource, member.name)}"
             return f"the replica on {member.name} is out of sync and may lack commits"
         if reads_delayed_replica(config, resource, node):
             return f"the replica on {member.name} is delayed, so readers would see old data"
@@ -119,6 +124,7 @@ def constraining_resources(config: Config, resources: Iterable[Resource]) -> lis
         for each in resources
         if each.possible_owners is not None
         or each.in_step
+        or (each.warnings and move_risks(config, each))
         or is_reader(config, each)
         or each.type.casefold() in missing
         or is_leadership(config, each)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from clussvc.model.ids import GroupId, ResourceId
-from clussvc.model.monitor_messages import PropertyValue, ResourceSpec
+from clussvc.model.monitor_messages import OpenResource, PropertyValue, ResourceSpec, SyncSetAnswered, SyncSetRequested
+from clussvc.model.resources.replicas import WalHistory
+from clussvc.monitor.client.connection import MonitorClient
 from clussvc.service.resource_types.standalone_monitor import COMMAND, StandaloneMonitor
 from cluster_cli.lab.cgroups import remove_groups
 from tests.waiting import wait_until
@@ -68,6 +71,35 @@ class Driver(StandaloneMonitor):
         self.stop()
         assert not marked(self.directory), "processes were left behind"
         remove_groups(self.directory)
+
+
+class DriverWithLog(Driver):
+    """Also keeps the synchronous sets of the script synced_folder, as the replicated log would."""
+
+    def __init__(self, folder: Path, *, command: tuple[str, ...], wait_s: float) -> None:
+        super().__init__(folder, command=command, wait_s=wait_s)
+        self.host = MonitorClient(command, folder, self._receive, hang_ms=5_000 * SLOWNESS)
+        self.sync_sets = {}
+
+    def send(self, command) -> None:
+        if isinstance(command, OpenResource) and "synced_folder" in str(command.spec.private.get("ScriptFilepath")):
+            self.sync_sets.setdefault(command.spec.resource, SyncSetAnswered(resource=command.spec.resource, ticket=0))
+        super().send(command)
+
+    def force_primary(self, resource, node):
+        record = self.sync_sets[resource.resource]
+        self.sync_sets[resource.resource] = replace(record, nodes=(node,), history=WalHistory(forced=True))
+
+    def _receive(self, report):
+        if isinstance(report, SyncSetRequested) and report.resource in self.sync_sets:
+            record = replace(self.sync_sets[report.resource], ticket=report.ticket)
+            if report.nodes is None:
+                record = replace(record, term=record.term + 1)
+            else:
+                record = replace(record, nodes=report.nodes, history=None)
+            self.sync_sets[report.resource] = record
+            self.send(record)
+        self._reports.put(report)
 
 
 def marked(folder: Path) -> list[int]:

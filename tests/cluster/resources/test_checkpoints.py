@@ -70,7 +70,7 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
             node.run("umount", str(directory))
 
 
-def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster) -> None:
+def test_an_oversized_checkpoint_moves_only_by_force(cluster: Cluster) -> None:
     first, second, _ = cluster.lab.nodes
     directory = "/run/shop.d"
 
@@ -97,8 +97,10 @@ def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster
     )
     validated = first.cluster("validate", "SHOP")
     assert (validated.returncode != 0, f"{directory} is not saved" in validated.stdout) == (True, True)
-    moved = first.cluster("group", "SHOP", f"/moveto:{second.name}", "/wait:60")
-    assert (moved.returncode, "another node would start with older files" in moved.stderr) == (0, True)
+    refused = first.cluster("group", "SHOP", f"/moveto:{second.name}", "/wait:60")
+    assert (refused.returncode != 0, "would lose data" in refused.stderr) == (True, True)
+    cluster.command("group", "SHOP", f"/moveto:{second.name}", "/wait:60", "/yes")
+    assert "Shop has lost data" in first.cluster("validate", "SHOP").stdout
 
     assert second.run("sh", "-c", f"echo edit > {directory}/small").returncode == 0
     cluster.command("group", "SHOP", f"/moveto:{first.name}", "/wait:60")
@@ -107,6 +109,28 @@ def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster
     cluster.command("group", "SHOP", "/offline", "/wait:60")
     cluster.command("res", "Shop", "/delete")
     cluster.command("group", "SHOP", "/delete")
+
+
+def test_a_move_whose_last_save_fails_turns_back(cluster: Cluster) -> None:
+    first, second, _ = cluster.lab.nodes
+    script = cluster.lab.directory / "grows.sh"
+    script.write_text("trap 'head -c 400K /dev/urandom > /run/grows.dat; exit' TERM\nsleep 999 & wait\n")
+    assert first.run("touch", "/run/grows.dat").returncode == 0
+    cluster.command("group", "GROWS", "/create")
+    program = ("/type:Generic Application", "/priv", f"CommandLine=sh {script}")
+    cluster.command("res", "Grows", "/create", "/group:GROWS", *program)
+    cluster.command("res", "Grows", "/addcheckpoints:/run/grows.dat")
+    cluster.command("group", "GROWS", f"/online:{first.name}", "/wait:60")
+
+    moved = first.cluster("group", "GROWS", f"/moveto:{second.name}", "/wait:60")
+
+    assert (moved.returncode != 0, "grows.dat is not saved" in moved.stdout + moved.stderr) == (True, True), moved
+    assert cluster.query("group", "GROWS", on=first)[0]["node"] == first.name
+    assert first.run("truncate", "-s", "1", "/run/grows.dat").returncode == 0
+    eventually(lambda: not cluster.query("res", "Grows", "/checkpoints", on=first)[0]["problem"], "it is saved again")
+    cluster.command("group", "GROWS", "/offline", "/wait:60")
+    cluster.command("res", "Grows", "/delete")
+    cluster.command("group", "GROWS", "/delete")
 
 
 def test_a_path_that_is_added_during_the_start_is_saved(cluster: Cluster) -> None:

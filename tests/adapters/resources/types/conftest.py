@@ -20,7 +20,7 @@ from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.service.resource_types.standalone_monitor import COMMAND, StandaloneMonitor
 from cluster_cli.lab.lab import Holder
-from tests.adapters.resources.conftest import SLOWNESS, Driver, spec
+from tests.adapters.resources.conftest import SLOWNESS, DriverWithLog, spec
 from tests.programs import usable
 
 FIRST, SECOND = "10.77.0.51", "10.77.0.52"
@@ -129,7 +129,7 @@ def machine(tmp_path_factory, run_directory):
     try:
         inside = ("nsenter", "-t", str(holder.pid), "-n", "-m", "-i", "--")
         subprocess.run([*inside, "sh", "-ec", MACHINE], check=True)
-        driver = Driver(run_directory or folder / "run", command=(*inside, *COMMAND), wait_s=TIMEOUT_S).start()
+        driver = DriverWithLog(run_directory or folder / "run", command=(*inside, *COMMAND), wait_s=TIMEOUT_S).start()
         yield inside, driver
         driver.finish()
     finally:

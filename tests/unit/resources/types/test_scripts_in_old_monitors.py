@@ -8,7 +8,11 @@ from clussvc.resources.types.script.loader import load_script
 from cluster_cli.templates import SCRIPTS
 
 OLD_ATTRIBUTES = ["Folder", "log_warning", "stop_processes"]
-NAMES = sorted(path.name for path in SCRIPTS.glob("*.py") if "stop_left_ms" in path.read_text())
+NAMES = sorted(
+    path.name
+    for path in SCRIPTS.glob("*.py")
+    if "stop_processes" in path.read_text() and "stop_left_ms" in path.read_text()
+)
 
 
 @pytest.mark.parametrize("name", NAMES)

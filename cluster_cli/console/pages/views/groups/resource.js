@@ -4,7 +4,7 @@ import { query } from "../../core/api.js";
 import { editProperties, editResourceSettings, loadCommon, loadPrivate } from "../../forms/properties.js";
 import { editDependencies, editPossibleOwners } from "../../forms/relations.js";
 import {
-  columns, facts, h, hrefOf, joined, nodeLink, pageHeader, patch, resourceLink, show,
+  card, columns, facts, h, hrefOf, joined, nodeLink, pageHeader, patch, resourceLink, show,
 } from "../../widgets/index.js";
 import { actionBar, resourceActions } from "./actions.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
@@ -29,6 +29,13 @@ function header(resource, group, nowMs) {
     }),
     problemsCard(problems, problems.length, nowMs),
   ];
+}
+
+// The copies of a resource that sends its own files to other nodes. Databases have a replication card.
+function copiesCard({ type, copies, in_step: inSync = [] }) {
+  if (type !== "Generic Script" || !copies) return null;
+  const describe = ({ node, words }) => [node, `${inSync.includes(node) ? "In sync" : "Cannot take over"}; it ${words}`];
+  return card("Copies", facts(copies.map(describe)));
 }
 
 async function configuration({ name, type, depends_on: providers, implied_dependencies: implied, alternatives }, group) {
@@ -70,7 +77,8 @@ export function resource(state, name) {
       const group = await query("Group", "health", status.group);
       latest = [{ ...status, ...group.resources.find((each) => each.name === status.name) }, group];
       const [task] = await tasksAmong([latest[0]]);
-      patch(live, header(...latest, state.health.at_ms), task && taskDetails(task, state.health.at_ms));
+      const details = task && taskDetails(task, state.health.at_ms);
+      patch(live, header(...latest, state.health.at_ms), details, copiesCard(status));
       settings.hidden = added.element.hidden = false;
       added.refresh([latest[0].type]);
       output.open();

@@ -2,7 +2,6 @@
 
 import shutil
 import sys
-from dataclasses import replace
 
 import pytest
 
@@ -144,27 +143,6 @@ def test_mosquitto(site):
     site.online(broker)
     assert site.run("mosquitto_sub", *topic, "-c", "-i", "absent", "-C", "1", "-W", "30") == "kept for you"
     site.offline(broker)
-
-
-@needs(rsync="rsync")
-def test_synced_folder_is_copied_to_the_other_nodes(site):
-    def on(node):
-        values = {"Folder": f"{site.disk}/{node}/f", "Nodes": "A, B, GONE", "Target": f"{site.disk}/{{node}}/f"}
-        (site.disk / node / "f").mkdir(parents=True)
-        return replace(script(site, "synced_folder", **values), node_name=node), site.disk / node / "f"
-
-    (on_a, a), (on_b, b) = on("A"), on("B")
-    for name in (".synced", "page", "old"):
-        (a / name).write_text("1")
-    assert "has never received the directory" in site.fails(on_b)
-    site.online(on_a)
-    wait_until((b / ".synced").exists, "the first round is over")
-    (a / "page").write_text("2")
-    (a / "old").unlink()
-    site.offline(on_a)
-    site.online(on_b)
-    assert ((b / "page").read_text(), (b / "old").exists(), (b / ".replaced/old").exists()) == ("2", False, True)
-    assert any(isinstance(each, ResourceLogged) and "GONE falls behind" in each.text for each in site.driver.reports)
 
 
 @needs(curl="curl")
