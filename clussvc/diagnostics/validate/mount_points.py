@@ -61,7 +61,9 @@ def _foreign_disks(config: Config, resource: Resource, mounts: Mapping[ResourceI
         disk = disks[0]
         reported.add(disk.id)
         summary = f"The {path.property} of {resource.name} names a path on {disk.name}"
-        cause = f"that disk is in group {config.groups[disk.group].name}, and may be offline or on another node"
+        cause = (
+            f"that disk is in group {config.groups[disk.group].name}, and {resource.name} runs only where it is mounted"
+        )
         remedy = f"Put both resources into one group, or choose a path outside {mounts[disk.id].path}."
         subject = about_resource(config, resource, "configuration")
         yield subject.warning("path-in-other-group", summary, remedy, cause=cause)

@@ -69,6 +69,7 @@ from clussvc.resource_manager.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
 from clussvc.resource_manager.known_types import find_type, has_capability, type_of
 from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR, autonomous_monitor, is_autonomous, package_monitor
+from clussvc.resource_manager.paths.foreign import foreign_mounts
 from clussvc.resource_manager.restart_policy import RestartBackoff, count_recent
 from clussvc.resource_manager.state_machine import LocalResource
 
@@ -775,6 +776,7 @@ class OwnedGroups:
         secret_names = marked_names(config, resource).intersection(map(str.casefold, private))
         # A primary resource may create the data of its replica.
         mounts = {point for user in (resource, *replicas_of(config, resource)) for point in user.required_mounts}
+        mounts |= foreign_mounts(config, resource)
         further_entries = secret_names_entry(secret_names) + mount_entries(mounts)
         further_entries += self._preparations.entries(config, resource, self._node)
         return ResourceSpec(

@@ -26,7 +26,7 @@ def await_required_mounts(slot: ResourceSlot) -> None:
         return "; ".join(mount_problems(slot.spec.required_mounts))
 
     limit_ms = NO_LIMIT_MS if slot.spec.instance else min(WAIT_MS, slot.spec.pending_timeout_ms)
-    await_volume(slot.handle, problem, "Mount it, or correct that property", limit_ms)
+    await_volume(slot.handle, problem, "Mount it, or run the resource where its disk is online", limit_ms)
 
 
 def check_required_mounts(slot: ResourceSlot) -> None:

@@ -178,3 +178,19 @@ def test_a_suspension_keeps_the_order(owner):
 def test_only_disks_get_implied_providers(owner):
     for name in ("App", "Inner"):
         assert ["Outer"] == [provider.name for provider in owner.spec(name).providers if provider.name]
+
+
+@pytest.mark.parametrize(
+    ("disks", "required"),
+    [
+        ([replace(disk("Other", "/srv/a"), group="B")], ("/srv/a",)),
+        ([replace(disk("Other", "/srv/b"), group="B")], ()),
+        ([replace(disk("Other", "/srv/a"), group="B"), disk("Own", "/srv/a")], ()),
+        ([replace(disk("Other", "/srv"), group="B"), disk("Own", "/srv/a")], ()),
+    ],
+)
+def test_a_path_on_the_disk_of_another_group_is_a_required_mount(disks, required):
+    owned = OwnedGroups(N1, FailureQueue())
+    owned.update_config(config_of(*disks, member("App", CommandLine="app --data /srv/a/data")))
+
+    assert owned.spec("App").required_mounts == required
