@@ -23,6 +23,7 @@ from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import bare_reason
 from clussvc.model.problems import Problem, Subject
+from clussvc.model.resources.data_risks import DATA_LOST
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.nlb.farm_state import farms
@@ -205,7 +206,9 @@ def _effects(config: Config, loss: NodesDie, now_ms: int, checked: Config | None
     yield from problems
     if not problems and _has_indirect_outages(config):
         warnings = assess(Comparison.of(config, projection)).warnings
-        yield from ((_SINGLE_POINT, warning.text) for warning in warnings if warning.risky)
+        yield from (
+            (_SINGLE_POINT, warning.text) for warning in warnings if warning.risky and warning.code != DATA_LOST
+        )
 
 
 def _has_indirect_outages(config: Config) -> bool:

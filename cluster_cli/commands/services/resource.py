@@ -536,6 +536,7 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     """
     (one,) = session.call(api.resource.status(resource))
     _refuse_unproven(session, one, node)
+    _refuse_file_copy(session, one, node)
     in_sync, force = one.get("in_step", []), session.option("force")
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
     if awaited and not session.confirmed:
@@ -583,6 +584,19 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     if not session.whatif and screen.data[0]["state"] != "Online":
         session.note(f"The replica on {node} was chosen, and is promoted as soon as '{one['name']}' starts there.")
     return screen
+
+
+def _refuse_file_copy(session: Session, resource: Mapping[str, Any], node: str) -> None:
+    """Require a confirmation for a script that copies files. It then starts without comparing the copies."""
+    if resource["type"] != "Generic Script" or resource["instances"] or session.confirmed:
+        return
+    ages = "".join(f" {copy['node']} {copy['words']}." for copy in resource.get("copies", ()))
+    raise CommandFailed(
+        Win32.INVALID_PARAMETER,
+        f"The files of '{resource['name']}' on {node} would replace those of all other nodes, even newer ones.{ages} "
+        f"To accept that, add {session.option('force')}.",
+        "may-lose-commits",
+    )
 
 
 def _refuse_older(session: Session, primary: Mapping[str, Any], node: str) -> None:
