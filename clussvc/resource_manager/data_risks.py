@@ -59,8 +59,10 @@ def move_loss(config: Config, resource: Resource) -> str | None:
 
 def stranded_data(config: Config, resource: Resource, node: NodeId) -> str | None:
     """Return why a group that needs an owner must not go to the node, because its last owner has newer data."""
+    if not resource.warnings:
+        return None
     group = config.groups[resource.group]
-    if not resource.warnings or group.owner == node or group.owner not in config.nodes:
+    if group.owner == node or group.owner not in config.nodes:
         return None
     if not (group.released or group.failover) or _is_commanded(config, group):
         return None
