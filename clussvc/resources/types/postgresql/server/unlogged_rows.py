@@ -16,6 +16,7 @@ import os
 import re
 import threading
 from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
 from clussvc.linux.files import sync_directory
@@ -85,7 +86,12 @@ def restoring(resource: Resource, layout: ReplicaLayout) -> Iterator[None]:
         yield
     if checkpoint is not None and directories:
         _require_fork_at(layout, checkpoint)
-        _rebuild_gist_indexes(layout, directories)
+        # The rebuild has its own thread, so that the start reports progress and can be aborted meanwhile.
+        threads = ThreadPoolExecutor(1, "unlogged indexes")
+        rebuild = threads.submit(_rebuild_gist_indexes, layout, directories)
+        threads.shutdown(wait=False)
+        resource.wait_until(rebuild.done, limit_ms=NO_LIMIT_MS, every_ms=10)
+        rebuild.result()
         resource.log_information("the rows of the unlogged tables were kept through the restart")
 
 
