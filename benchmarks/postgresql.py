@@ -58,7 +58,13 @@ class OurService:
     def begin(self) -> None:
         """Form the cluster and bring the database online."""
         self._cluster.form(self._profile)
-        values = (f"address={VIP}/{NETMASK_BITS}", f"disk={self._disk}", f"mount={MOUNT}", "new=0")
+        values = (
+            f"address={VIP}/{NETMASK_BITS}",
+            f"disk={self._disk}",
+            f"mount={MOUNT}",
+            "new=0",
+            "fencing_required=0",
+        )
         self._cluster.command("group", "SQL", "/create", "/template:postgresql", *values, "log=/run/sql-log/server.log")
         self._cluster.command("group", "SQL", "/online:NODE1", "/wait:60")
 

@@ -67,7 +67,7 @@ def fence_wait_problem(config: Config, group: Group) -> Problem | None:
     return of_group(config, group)(
         code="group-awaits-fence",
         health=Health.FAILED if obstacle else Health.UNKNOWN,
-        summary=f"{group.name} waits until {owner.name} is fenced",
+        summary=f"{group.name} cannot fail over yet",
         cause=cause + obstacle,
         since_ms=owner.down_ms,
         next_step=advice("Only if that machine is powered off:", "node confirm-down", {"force": True}, node=owner.name),

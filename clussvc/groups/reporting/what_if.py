@@ -39,12 +39,13 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.ideal_owners import owner_updates
-from clussvc.membership.fence_levels import verified_levels
+from clussvc.membership.fence_levels import fence_levels, verified_levels
 from clussvc.membership.regroup import next_eviction
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.messages import bare_reason
 from clussvc.model.reports import Report
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
 from clussvc.quorum.non_voters import is_non_voter
@@ -396,6 +397,8 @@ def _fail_node(simulation: _Simulation, node: Node, because: str = "it has crash
                 incarnation=node.incarnation,
                 voters_version=simulation.config.voters_version,
                 because=because,
+                # A device is expected to succeed. Without one, unprotected disks would wait for an administrator.
+                fence=simulation.config.level >= FENCE_WAIT_LEVEL and not fence_levels(simulation.config, node.id),
             )
         )
     )

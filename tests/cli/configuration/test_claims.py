@@ -110,8 +110,8 @@ def test_groups_on_separate_nodes_may_name_one_unit_until_they_could_meet(run):
 
 @pytest.mark.parametrize("script", ["mariadb", "redis", "mosquitto", "session_directory"])
 def test_a_conflicting_default_is_a_note_and_fails_validation_until_it_is_changed(run, access, script):
-    access.check_config = lambda *_: ()
     create(run, "disk", "A", "Physical Disk", "Disk=/dev/a MountPoint=/srv/a")
+    access.check_config = lambda *_: ()
     create(run, "ip", "A", "IP Address", "Address=192.0.2.7 SubnetMask=24")
     for name in ("one", "two"):
         create(run, name, "A", "Generic Script", f"ScriptFilepath={SCRIPTS / script}.py")

@@ -258,8 +258,8 @@ class OcfAgent(ResourceType):
             self._monitor_from_ms = monotonic_ms() + int(text_property(self.resource, START_DELAY) or 0)
         self._started = True
         self._disk = mounted_by(calls.agent.type, self._parameters())
-        if self._disk:
-            self.resource.report_disk_protection(False)
+        if calls.agent.type == "Filesystem":
+            self.resource.report_disk_protection(not self._disk)  # The agent takes no reservation or lock.
         self._remember()
         if calls.meta.promotes_all:
             lifecycle.promote_when_ready()

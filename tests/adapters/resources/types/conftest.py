@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.monitor_messages import CloseResource, ProviderSpec, TakeOffline, TerminateResource
+from clussvc.model.resources.config_check import Remark
 from clussvc.model.states import ResourceState
 from clussvc.resources.sdk.validation import call_check
 from clussvc.resources.type_info import complete_private
@@ -57,7 +58,8 @@ def rejected(type_name, *, disk=None, online=False, upon=(), **values):
         providers=(*upon, *below),
         online=online,
     )
-    return "; ".join(run_check(found, check, limit_s=TIMEOUT_S))
+    answers = run_check(found, check, limit_s=TIMEOUT_S)
+    return "; ".join(answer for answer in answers if answer != Remark.PROTECTED.encode("").strip())
 
 
 @dataclass

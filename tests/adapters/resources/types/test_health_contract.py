@@ -14,6 +14,7 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import OpenResource, PropertyChanged, ResourceReported, WarningChanged
 from clussvc.model.resources.config_check import Remark, split_remarks
+from clussvc.model.resources.disk_protection import PROTECTION_KEY
 from clussvc.model.states import ResourceState
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import built_in_type
@@ -90,7 +91,7 @@ def warnings_of(site, resource):
     reports = [report for report in site.driver.reports if getattr(report, "resource", "") == resource.resource]
     assert not [one for one in reports if isinstance(one, ResourceReported) and one.state is ResourceState.FAILED]
     texts = {report.key: report.text for report in reports if isinstance(report, WarningChanged)}
-    return {key: text for key, text in texts.items() if text}
+    return {key: text for key, text in texts.items() if text and key != PROTECTION_KEY}
 
 
 def warning(site, resource, key):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import signal
@@ -23,10 +24,12 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
     WarningChanged,
 )
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.growth import file_system_bytes
 from tests.adapters.resources.conftest import wait_until
 from tests.adapters.resources.types.disk.machine import MAKERS, Machine, machine, needs_loops
+from tests.loop_devices import ATTACH_LOOP
 
 __all__ = ["machine"]
 pytestmark = needs_loops
@@ -47,6 +50,22 @@ def test_written_data_survive_a_remount(machine: Machine, kind: str) -> None:
 
     assert ResourceState.ONLINE is machine.driver.online(resource, epoch=2).state
     assert "kept\n" == machine.run("cat", f"{machine.point}/file")
+
+
+@pytest.mark.parametrize("protection", [PROTECTED, UNPROTECTED])
+def test_a_locked_image_is_protected_and_a_plain_device_is_not(machine: Machine, protection: str) -> None:
+    disk = str(machine.disk())
+    with contextlib.ExitStack() as stack:
+        if protection == UNPROTECTED:
+            disk = machine.run(*ATTACH_LOOP, disk).strip()
+            stack.callback(machine.run, "losetup", "--detach", disk)
+        signature = machine.run("blkid", "-p", "-o", "value", "-s", "UUID", disk).strip()
+        resource = replace(machine.spec(disk, Signature=signature), level=FENCE_WAIT_LEVEL)
+
+        assert ResourceState.ONLINE is machine.driver.online(resource).state
+        stack.callback(machine.offline, resource)
+        reports = machine.driver.received(WarningChanged)
+        assert [protection] == [report.text for report in reports if report.key == PROTECTION_KEY]
 
 
 def test_a_full_disk_warns_until_space_is_freed(machine: Machine) -> None:

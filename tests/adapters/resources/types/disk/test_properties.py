@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from clussvc.model.resources.config_check import split_remarks
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
@@ -26,7 +27,7 @@ def problems(disk: str, *, online: bool = True, changed: tuple[str, ...] | None 
     values = complete_private(PhysicalDisk.info, {"Disk": disk, "MountPoint": "/srv/d", **given})
     names = tuple(given) if changed is None else changed
     check = ConfigCheck(type="Physical Disk", name="D", values=values, changed=names, online=online)
-    return " ".join(run_check(PhysicalDisk, check))
+    return " ".join(split_remarks(run_check(PhysicalDisk, check))[0])
 
 
 @pytest.mark.parametrize(
