@@ -183,7 +183,8 @@ class FakeAccess:
 
     def check_config(self, check, node):
         """Check only scripts, so that the servers' own checkers need not be installed."""
-        if check.type == "Marker File" or {"Disk", "Disks", "device"} & check.values.keys():
+        claims = self.config().types[check.type.casefold()].declaration.claims if self.config().types else ()
+        if "device" in check.values or any(claim.kind == "disk" for claim in claims):
             return (Remark.PROTECTED.encode(""),) if self.protects_disks else ()
         return run_check(TypeCatalogue().find(check.type), check) if check.type == "Generic Script" else ()
 
