@@ -18,6 +18,7 @@ KNOWN_SEEDS = {
     "no self-fencing": 1,
     "last will before termination": 1,
     "fenced when ordered": 1,
+    "disk does not wait": 1,
     "one power feed is enough": 1,
     "down after the lease": 1,
     "silence until reception": 1,
