@@ -61,9 +61,11 @@ def node(installed: Machine) -> Machine:
     """A one-node cluster with a group: a unit, and a slow-stopping application that depends on it."""
     directory = installed.directory
     log = directory / "data" / "service.log"
-    installed.install(
-        {"db.service": f"[Service]\nExecStart=sleep 1000\nExecStopPost=sh -c 'echo the unit >>{directory}/diary'\n"}
-    )
+    stopped = f"echo the unit >>{directory}/diary; findmnt -rno TARGET -S test-share >{directory}/mounts"
+    installed.install({"db.service": f"[Service]\nExecStart=sleep 1000\nExecStopPost=sh -c '{stopped}'\n"})
+    installed.run("systemctl", "start", "remote-fs.target", check=True)
+    for path, options in (("/run/local", "rw"), ("/run/remote", "_netdev")):
+        installed.run("systemd-mount", "--type=tmpfs", f"--options={options}", "test-share", path, check=True)
     installed.run(
         str(PROGRAMS / "clussvc"), "create", "--cluster=ONE", "--node=NODE1", "--address=127.0.0.1", "--quorum=local",
         f"--data={directory}/data", check=True,
@@ -93,7 +95,7 @@ def applications(machine: Machine) -> list[int]:
 
 def test_an_oom_kill_is_contained_and_shutdown_follows_dependencies(node: Machine) -> None:
     """A resource killed for lack of memory is restarted, and nothing else is affected. At shutdown the cluster, not
-    systemd, stops the resources in dependency order.
+    systemd, stops the resources in dependency order, while local and network file systems are still mounted.
     """
     before = [node.show(unit, "MainPID") for unit in ("clussvc", "db")]
     eventually(lambda: applications(node), "the application has moved from its monitor's unit to the service's")
@@ -112,4 +114,5 @@ def test_an_oom_kill_is_contained_and_shutdown_follows_dependencies(node: Machin
     node.run("systemctl", "poweroff")
     eventually(node.ended, "the machine is off", timeout_s=60)
     assert ["the application", "the unit"] == (node.directory / "diary").read_text().splitlines()
+    assert ["/run/local", "/run/remote"] == (node.directory / "mounts").read_text().split()
     assert "service.stopped" in (node.directory / "data" / "service.log").read_text()
