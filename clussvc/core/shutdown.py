@@ -31,6 +31,7 @@ from clussvc.quorum.departure import (
     is_log_member_needed,
     is_shutting_down,
     is_vote_needed,
+    relies_on_witness,
     staying_nodes,
 )
 
@@ -42,6 +43,11 @@ PROGRESS_INTERVAL_MS = 1_000
 
 LEAVE_TIMEOUT_MS = 3_000
 """How long a stopping node waits for the log to record nodes as down, or for the next change of votes."""
+
+WITNESS_TIMEOUT_MS = 20_000
+"""How long a stopping node waits for a witness that the others will need. If they cannot reach it either, they have
+reported that by then, and the cluster shuts down.
+"""
 
 
 class StopSequence:
@@ -56,6 +62,7 @@ class StopSequence:
         self._gave_up = False
         self._all_stopped_ms: int | None = None
         """When the last group of a shutdown had stopped."""
+        self._witness_due_ms: int | None = None
         self._votes: tuple[int, frozenset[NodeId]] | None = None
         """The voters version and the log's members when the time for leaving was last extended."""
         self._stood_down: tuple[str, int] | None = None
@@ -174,7 +181,17 @@ class StopSequence:
                 return True
             return bool(staying_nodes(config)) and context.now_ms < self._all_stopped_ms + LEAVE_TIMEOUT_MS
         has_deleted = any(each.node == context.node for each in config.deleted.values())
-        return has_deleted or bool(config.groups_owned_by(context.node)) or is_vote_needed(config, context.node)
+        if has_deleted or config.groups_owned_by(context.node) or is_vote_needed(config, context.node):
+            return True
+        return relies_on_witness(config, context.node) and self._awaits_witness()
+
+    def _awaits_witness(self) -> bool:
+        """Read the witness, whose machine may have been shut down just now. Return whether it has yet to answer."""
+        now_ms, witness = self._context.now_ms, self._quorum.witness
+        if self._witness_due_ms is None:
+            self._witness_due_ms = now_ms + WITNESS_TIMEOUT_MS
+            witness.awaits_answer = True
+        return witness.awaits_answer and now_ms < self._witness_due_ms
 
     def _leave_cluster(self) -> None:
         """Have this node recorded as down, and exit as soon as the others can do without it."""

@@ -63,6 +63,12 @@ def is_vote_needed(config: Config, node: NodeId) -> bool:
     return 2 * len(staying_nodes(config) & config.voters) + _tie_is_covered(config) <= len(config.voters)
 
 
+def relies_on_witness(config: Config, node: NodeId) -> bool:
+    """Return whether the staying nodes will need a decision of the witness when this node has left."""
+    is_tie = 2 * len(staying_nodes(config) & config.voters) == len(config.voters)
+    return is_tie and node in config.voters and config.witness.configured and _tie_is_covered(config)
+
+
 def is_log_member_needed(
     config: Config, node: NodeId, members: frozenset[NodeId], decision: WitnessDecision | None
 ) -> bool:

@@ -114,6 +114,8 @@ class WitnessClient:
         """Whether the last query failed."""
         self._has_claimed = False
         """Whether the outcome of a claim is unknown."""
+        self.awaits_answer = False
+        """Whether to read the witness until it answers, because this node is about to leave a tie behind."""
         self._tie: WitnessTie | None = None
         self._configured: Timing | None = None
         self._timing = LAN
@@ -148,6 +150,7 @@ class WitnessClient:
         self._retry_ms, self._audit_ms = now_ms + RETRY_MS, now_ms + AUDIT_MS
         self._has_failed = bool(event.problem)
         self._has_claimed &= self._has_failed
+        self.awaits_answer &= self._has_failed
         self._answered_ms = None if self._has_failed else now_ms
         decision = event.decision
         if decision is None or (self.decision is not None and decision.version <= self.decision.version):
@@ -205,7 +208,9 @@ class WitnessClient:
                 at_ms = self._claim_ms(config, table, partition, until_ms, second=second, last=goes_last)
         else:
             self._answered_ms = None
-            if holds and config.witness_open and leader == self._node:
+            if self.awaits_answer:
+                at_ms = self._retry_ms
+            elif holds and config.witness_open and leader == self._node:
                 at_ms = self._audit_ms
         if not holds:
             at_ms = max(self._not_before_ms, self._retry_ms if at_ms is None else at_ms)

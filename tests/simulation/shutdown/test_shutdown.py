@@ -2,10 +2,12 @@
 
 import pytest
 
+from clussvc.core.events import WitnessChecked
 from clussvc.core.shutdown import StopSequence
 from clussvc.global_update import updates
 from clussvc.membership.admission import STOP_TIMEOUT_MS
 from clussvc.model.settings import LAN
+from clussvc.service.workers.witness import CHECK_S
 from tests.simulation.checker import Violation
 from tests.simulation.shutdown.scenario import Scenario, ShutdownWorld
 from tests.simulation.world import World
@@ -83,6 +85,24 @@ def test_a_resource_that_cannot_be_stopped_does_not_hold_another_machine_for_eve
         world.stop_service("n2")
 
         world.run_until(lambda: not world.node("n2").alive, limit_ms=STOP_TIMEOUT_MS + 15_000)
+
+
+@pytest.mark.parametrize("cut_off", [{1, 2}, {2}], ids=["from both", "from the stopping node"])
+def test_a_witness_that_has_just_become_unreachable(cut_off):
+    with ShutdownWorld(nodes=2, seed=1, log="raft", timing=LAN, stop_ms=STOP_MS) as world:
+        world.form()
+        world.choose_witness()
+        group = world.make_group("db", {"disk": []}, on="n1")
+        world.await_groups()
+        world.witness.cut_off = cut_off
+        for node in sorted(cut_off):
+            world.post_later(world.nodes[node], 1_000 * CHECK_S, WitnessChecked(problem="it does not answer"))
+
+        world.shut_down("n2")
+        world.await_exit("n2")
+        world.run_for(5_000)
+
+        assert world.running_on(group) == (set() if 1 in cut_off else {"n1"})
 
 
 def test_the_check_notices_a_node_that_leaves_at_once(world, monkeypatch):
