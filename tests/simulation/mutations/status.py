@@ -11,8 +11,8 @@ from tests.simulation.mutations.base import Mutation, broken_by
 _begin = OutageTracker.begin
 
 
-def _begun_late(tracker, reason, stalled_from_ms=None):
-    _begin(tracker, reason)
+def _begun_late(tracker, reason, stalled_from_ms=None, *, planned=False):
+    _begin(tracker, reason, planned=planned)
 
 
 def _mutation(name, description, change, caught_as, kinds):
