@@ -76,7 +76,7 @@ from clussvc.core.outage import OutageTracker
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import STATE_REPORT, LocalResources
-from clussvc.core.shutdown import StopSequence
+from clussvc.core.shutdown import STOP_REASON, StopSequence
 from clussvc.core.tie_fencing import TieFencing
 from clussvc.core.timing import TimingMonitor
 from clussvc.core.unfencing import Unfencing
@@ -483,8 +483,7 @@ class NodeCore:
                 self._timing.measure_witness(event.response_ms, event.decision_ms)
                 self._quorum.witness_checked(event.problem)
             case StopRequested():
-                if reason := self._stop.request():
-                    self._release(reason)
+                self._stop.request()
             case DiskLeaseRenewed() | DiskLost() | YieldDisk():
                 self._disk_ownership_changed(event)
             case DiskChecked() | DiskPathsChecked() | DiskRewritten():
@@ -756,6 +755,8 @@ class NodeCore:
             self._conclude(overdue)
         if admission.phase is NodePhase.MEMBER and (reason := self._stop.stand_down()):
             self._release(reason, planned=True)
+        elif self._stop.abandons_admission:
+            self._release(STOP_REASON)
         if not admission.active:
             self._advance_phase()
         self._stop.step()

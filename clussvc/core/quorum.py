@@ -22,9 +22,10 @@ from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.missing_votes import describe_missing_votes
 from clussvc.model.voting.witness import Witness, WitnessTie
-from clussvc.quorum.departure import rests_on_stopping_nodes
+from clussvc.quorum.departure import rests_on_stopping_nodes, staying_nodes
 from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.arbitration import DEMANDS_DISK
+from clussvc.quorum.disk.layout import PREVIOUS_BOOT_WRITE_MS
 from clussvc.quorum.disk.messages import (
     DiskChecked,
     DiskLeaseRenewed,
@@ -272,6 +273,18 @@ class QuorumState:
         if (wanted, client_networks) != (self._seeking.wanted, self._seeking.client_networks):
             self._seeking = SeekQuorumDisk(wanted=wanted, client_networks=client_networks)
             context.actions.append(self._seeking)
+
+    def awaits_next_owner(self, config: Config) -> bool:
+        """Return whether this node owns the disk, and the staying nodes have started too recently to write to it."""
+        context = self._context
+        if self.disk is None or not self.disk.owns:
+            return False
+        for node in staying_nodes(config):
+            heard_ms = context.table.boot_received_ms(node, context.now_ms) or 0
+            may_write = config.nodes[node].boot == 1 or heard_ms >= PREVIOUS_BOOT_WRITE_MS
+            if may_write and may_own_quorum_disk(config, node) and not config.nodes[node].quorum_trouble:
+                return False
+        return True
 
     def _hears_forced_quorum(self) -> bool:
         """Return whether a member seems to have given up this disk. A forced quorum makes its log index jump."""

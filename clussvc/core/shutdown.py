@@ -35,6 +35,8 @@ from clussvc.quorum.departure import (
     staying_nodes,
 )
 
+STOP_REASON = "the service was asked to stop"
+
 TERMINATE_TIMEOUT_MS = 10_000
 """Time for terminating the remaining resources and leaving the cluster while the service stops."""
 
@@ -42,7 +44,7 @@ PROGRESS_INTERVAL_MS = 1_000
 """How often a stopping node checks whether resources are stopping."""
 
 LEAVE_TIMEOUT_MS = 3_000
-"""How long a stopping node waits for the log to record nodes as down, or for the next change of votes."""
+"""How long a stopping node waits for the log to admit it, to record nodes as down, or to change votes."""
 
 WITNESS_TIMEOUT_MS = 20_000
 """How long a stopping node waits for a witness that the others will need. If they cannot reach it either, they have
@@ -58,6 +60,7 @@ class StopSequence:
         self._leave_by_ms: int | None = None
         self._began_ms: int | None = None
         self._exit_by_ms: int | None = None
+        self._requested_ms = 0
         self._check_at_ms = 0
         self._gave_up = False
         self._all_stopped_ms: int | None = None
@@ -73,20 +76,29 @@ class StopSequence:
         """Until when a node with no resources left waits to be recorded as down; None if it is not waiting."""
         return self._leave_by_ms if self._context.phase is NodePhase.STOPPING else None
 
-    def request(self) -> str:
-        """Begin to stop. Return the reason if the node must terminate its resources right away, else an empty
-        string.
-        """
+    def request(self) -> None:
+        """Begin to stop."""
         admission = self._context.admission
         if admission.stop_wanted:
-            return ""
+            return
         admission.stop_wanted = True
+        self._requested_ms = self._context.now_ms
         if admission.phase is NodePhase.MEMBER:
             admission.leave(self._context.now_ms)
         elif admission.phase is not NodePhase.ASKING and self._resources.suspended:
-            self._resources.terminate_everything("the service was asked to stop")
+            self._resources.terminate_everything(STOP_REASON)
         # In the remaining phases, everything is already being terminated under an existing deadline.
-        return "the service was asked to stop" if admission.phase is NodePhase.ASKING else ""
+
+    @property
+    def abandons_admission(self) -> bool:
+        """Whether this node is to stop without having been admitted.
+
+        It first awaits the answer to an open request, because the others count on it as soon as the log admits it.
+        """
+        admission = self._context.admission
+        if admission.phase is not NodePhase.ASKING or not admission.stop_wanted:
+            return False
+        return not admission.open_request or self._context.now_ms >= self._requested_ms + LEAVE_TIMEOUT_MS
 
     def step(self) -> None:
         """Advance a stop that was requested locally or through the log."""
@@ -182,6 +194,8 @@ class StopSequence:
             return bool(staying_nodes(config)) and context.now_ms < self._all_stopped_ms + LEAVE_TIMEOUT_MS
         has_deleted = any(each.node == context.node for each in config.deleted.values())
         if has_deleted or config.groups_owned_by(context.node) or is_vote_needed(config, context.node):
+            return True
+        if self._quorum.awaits_next_owner(config):
             return True
         return relies_on_witness(config, context.node) and self._awaits_witness()
 

@@ -136,7 +136,7 @@ class Scenario:
         self._stops = [(name, rng.choice(INTERVALS_MS)) for name in rng.sample(self._nodes, len(self._nodes))]
         self._stop_ms = rng.choice([10, 700, 2_500])
         self._timing = rng.choice([LAN, VM])
-        options = ("farm", "parallel", "devices", "non-voter", "paused", "maintenance", "moving", "level 4")
+        options = ("farm", "parallel", "devices", "non-voter", "paused", "maintenance", "moving", "level 4", "reboot")
         self._options = [option for option in options if rng.random() < 0.3]
 
     def __str__(self):
@@ -197,8 +197,20 @@ class Scenario:
         for name, interval_ms in self._stops:
             world.shut_down(name)
             world.run_for(interval_ms)
+            if "reboot" in self._options:
+                self._reboot_one(world)
+        for name in sorted(set(self._nodes) - world.told_to_stop):
+            world.shut_down(name)
         world.await_exit(*self._nodes)
         world.check_no_failure()
+
+    def _reboot_one(self, world):
+        """Start a service that has exited, while the others go on stopping."""
+        if exited := [name for name in self._nodes if not world.node(name).alive]:
+            name = self._rng.choice(exited)
+            world.crash(name)
+            world.boot(name)
+            world.run_for(self._rng.choice(INTERVALS_MS))
 
     def _boot(self, world):
         world.run_for(5_000)

@@ -15,7 +15,7 @@ from tests.simulation.world import World
 STOP_MS = 2_000
 
 
-@pytest.mark.parametrize("seed", [*range(1, 17), 467])
+@pytest.mark.parametrize("seed", [*range(1, 13), 20, 110, 413, 467])
 def test_random_scenario(seed):
     Scenario(seed).run()
 
