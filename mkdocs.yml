@@ -201,6 +201,7 @@ nav:
       - decisions/partial-faults.md
       - decisions/suspension.md
       - decisions/autonomous-groups.md
+      - decisions/shutdown.md
       - decisions/waiting.md
       - decisions/fencing.md
       - decisions/replicated-log.md
