@@ -192,11 +192,11 @@ def test_a_blank_disk_in_the_set_is_not_taken_for_the_data(mirror):
     mirror.assert_has(standby, checksum)
 
 
-def test_a_forced_node_overwrites_the_other_after_a_real_split_brain(mirror):
+def test_a_forced_node_overwrites_the_other_only_once_that_is_erased(mirror):
     owner, standby = mirror.wait_in_sync()
     checksum = mirror.write(owner)
     mirror.pair.cut("replication")
-    mirror.write(owner)
+    left_out = mirror.write(owner)
     owner.check("cluster group stop DATA --wait")
     assert "out of sync" in refusal(owner, f"cluster res 'DATA Disk' /forceleader:{standby.name}")
 
@@ -205,6 +205,12 @@ def test_a_forced_node_overwrites_the_other_after_a_real_split_brain(mirror):
     assert checksum == standby.check(f"md5sum {DATA}")
     checksum = mirror.write(standby)
     mirror.pair.heal("replication")
+    wait_for(lambda: "forced promotion left out" in owner.check("cluster status || true"), "the disk is kept")
+    owner.check(f"cluster group stop 'DATA Mirror' --node {owner.name} --force --wait")
+    saved = "mkdir -p /mnt/kept; mount -o ro,norecovery /dev/mapper/data /mnt/kept; md5sum /mnt/kept/file"
+    assert left_out.split()[0] == owner.check(f"{saved}; umount /mnt/kept").split()[0]
+    erase(owner, "/dev/mapper/data")
+    owner.check("cluster group clear-failures 'DATA Mirror' && cluster group start 'DATA Mirror' --wait")
     mirror.wait_in_sync()
     mirror.assert_has(owner, checksum)
     assert "no difference" in owner.check("cluster mirror verify DATA --wait")

@@ -169,6 +169,7 @@ def test_stalled_replicas_degrade_the_health_and_lose_their_readers(database):
     primary, replica, other = roles(database)
     since = stamp(time.time_ns() // 1_000_000)
     database.command("/priv", f"MetricsPort={METRICS_PORT}")
+    database.command("res", "SQL Leader", "/priv", "Strict=0")
     database.command("group", "SQL Read", f"/online:{replica.name}", "/wait:60")
     wait_until(lambda: metric(database.lab, other, "sync_replicas") == 2, "the metrics show both replicas")
     database.query(primary, "create table stalled as select 1 as n")

@@ -6,7 +6,8 @@ records the *in-sync set*: the nodes that may mount the disk. The rules here kee
     A node in the set has every acknowledged write, or else its own disk shows that it does not.
 
 The owner therefore removes the peer from the set before it releases held writes, and adds it only while DRBD would hold
-them again. A node outside the set connects only to a running owner, and is the one that is overwritten.
+them again. A node outside the set connects only to a running owner, and is the one that is overwritten,
+unless a forced promotion has left it with writes that only it has.
 docs/decisions/disks.md has the argument.
 
 This module is pure. The caller reads DRBD's state, performs the one step that it gets, and reads the state again.
@@ -96,6 +97,8 @@ class Step(Enum):
     DEMOTE = auto()
     FAIL = auto()
     """The local disk is lost."""
+    KEEP = auto()
+    """Leave the mirror, because a resynchronisation would destroy the only copy of acknowledged writes."""
 
 
 def owner_step(state: DrbdState, *, peer_in_set: bool | None, peer_available: bool, mounted: bool) -> Step | None:
@@ -127,8 +130,14 @@ def demotion_step(state: DrbdState) -> Step:
     return Step.DISCONNECT if state.link is Link.CONNECTING else Step.DEMOTE
 
 
-def standby_step(state: DrbdState, *, node: str, in_sync: frozenset[str], owner: str) -> Step | None:
-    """Return the next step of a node that does not own the disk, or None. ``owner`` is the node that has it mounted."""
+def standby_step(
+    state: DrbdState, *, node: str, in_sync: frozenset[str], owner: str, wrote_alone: bool = False
+) -> Step | None:
+    """Return the next step of a node that does not own the disk, or None. ``owner`` is the node that has it mounted.
+
+    ``wrote_alone`` means that the node was alone in the set, and has not been mirrored since. Only a forced promotion
+    can remove such a node from the set.
+    """
     if state.disk is Disk.MISSING:
         return Step.FAIL
     if state.primary:
@@ -137,6 +146,8 @@ def standby_step(state: DrbdState, *, node: str, in_sync: frozenset[str], owner:
         # The log cannot tell which disk is newer, so DRBD compares them.
         return Step.CONNECT if state.link is Link.OFF else None
     if node not in in_sync and owner not in ("", node):
+        if wrote_alone and state.link is not Link.CONNECTED:
+            return Step.KEEP
         if state.link is not Link.OFF:
             return None
         # A proposal to add this node may be under way, and DRBD completes held writes if a consistent peer connects.

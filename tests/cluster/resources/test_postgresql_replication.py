@@ -96,6 +96,7 @@ def test_a_replica_that_was_written_to_is_kept_and_loses_its_readers(database):
 def test_the_group_waits_when_no_replica_is_in_sync(database):
     """A forced promotion first reports what would be lost, and loses nothing more."""
     primary, successor, other = roles(database)
+    database.command("res", "SQL Leader", "/priv", "Strict=0")
     for each in database.cluster.query("group", "SQL Copies", on=primary)[0]["instances"]:
         if each["node"] != primary.name:
             database.command("group", each["name"], "/offline", "/wait:60")
@@ -113,6 +114,7 @@ def test_the_group_waits_when_no_replica_is_in_sync(database):
     database.boot(primary)
     database.settle()
     wait_for_result(database, database.lab.nodes, "select to_regclass('late') is null, * from old", "t|7")
+    assert not primary.cluster("resource", "unset", "SQL Leader", "Strict").returncode
 
 
 def test_a_primary_whose_disk_hangs_is_failed_over(database):

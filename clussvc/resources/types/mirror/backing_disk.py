@@ -115,9 +115,12 @@ def begins_blank(disk: str) -> bool:
 
 def erase_advice(disk: str) -> str:
     """Return the remedy for a disk that holds data."""
-    return (
-        f"Choose another disk, or erase it if its data are not needed: wipefs -a {disk} && blkdiscard -fz -l 1M {disk}"
-    )
+    return f"Choose another disk, or erase it if its data are not needed: {erase_command(disk)}"
+
+
+def erase_command(disk: str) -> str:
+    """Return the command that makes a disk blank."""
+    return f"wipefs -a {disk} && blkdiscard -fz -l 1M {disk}"
 
 
 class DiskRecord:
@@ -127,6 +130,7 @@ class DiskRecord:
         self._label_file = directory / f"clussvc-{mirror_id.lower()}.disk"
         self.failure_file = self._label_file.with_suffix(".failed")
         """It exists after an I/O error. DRBD's handler creates it as well, even if the cluster service is gone."""
+        self._alone_file = self._label_file.with_suffix(".alone")
 
     def trust(self, label: int) -> Trust:
         """Judge the disk with this label."""
@@ -138,6 +142,15 @@ class DiskRecord:
         """Record that the disk with this label has all writes."""
         self._write(self._label_file, f"{label:016x}\n")
         self.failure_file.unlink(missing_ok=True)
+
+    def wrote_alone(self, label: int) -> bool:
+        """Return whether the disk with this label may have acknowledged writes that the other one lacks."""
+        return self._alone_file.exists() and self._alone_file.read_text().strip() == f"{label:016x}"
+
+    def note_alone(self, label: int, *, is_alone: bool) -> None:
+        """Record the answer of ``wrote_alone``."""
+        if is_alone != self.wrote_alone(label):
+            self._write(self._alone_file, f"{label:016x}\n" if is_alone else "")
 
     def note_failure(self) -> None:
         """Record that the disk has missed writes."""

@@ -152,6 +152,11 @@ class LocalMirror:
             self._record.note_in_sync(self._label)
             self._label_recorded = True
 
+    def note_alone(self, *, is_alone: bool) -> None:
+        """Record whether only this disk gets the writes. They must not wait for a node that cannot record that."""
+        with contextlib.suppress(OSError):
+            self._record.note_alone(self._label, is_alone=is_alone)
+
     def fail(self) -> str:
         """Record and report that DRBD has lost the disk. Returns the message."""
         self._record.note_failure()
@@ -317,13 +322,19 @@ class LocalMirror:
             return False
         if state.mirrored:
             self.note_in_sync()
+            self.note_alone(is_alone=False)
         self._report_problem(state, view)
         if state.link is Link.CONNECTED:
             self._rejections, self._connecting = 0, False
-        step = standby_step(state, node=node, in_sync=frozenset(view.in_sync), owner=view.owner)
+        wrote_alone = self._record.wrote_alone(self._label)
+        step = standby_step(
+            state, node=node, in_sync=frozenset(view.in_sync), owner=view.owner, wrote_alone=wrote_alone
+        )
         if step is Step.FAIL:
             self.fail()
             self._stopping = True
+        elif step is Step.KEEP:
+            self._keep_disk()
         elif step is Step.DEMOTE:
             self.device.demote()
         elif step is Step.OUTDATE:
@@ -334,6 +345,14 @@ class LocalMirror:
         elif step is not None:
             self._connect(as_target=step is Step.CONNECT_AS_TARGET)
         return step is not None
+
+    def _keep_disk(self) -> None:
+        disk = self.device.disk
+        self._resource.failed(
+            f"{disk} has writes that a forced promotion left out, and is kept. Copy what you need (mount -o"
+            f" ro,norecovery), erase it and start the replica: {backing_disk.erase_command(disk)}"
+        )
+        self._stopping = True
 
     def _connect(self, *, as_target: bool) -> None:
         if self._connecting:

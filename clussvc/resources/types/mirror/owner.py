@@ -121,6 +121,7 @@ class MirrorOwner:
         if decision.alone:
             mirror.device.disconnect()
             self._propose({node})
+            mirror.note_alone(is_alone=True)
         mirror.owner = self
         mirror.device.promote(alone=decision.alone, force=decision.force)
         if not self._copies.nodes:
@@ -147,6 +148,8 @@ class MirrorOwner:
         peer = mirror.peer_name
         peer_in_set = None if copies is None else bool(copies.nodes - {resource.node_name})
         self.size_bytes = state.size_bytes
+        if state.mirrored or peer_in_set is False:
+            mirror.note_alone(is_alone=not state.mirrored)
         match owner_step(state, peer_in_set=peer_in_set, peer_available=bool(peer), mounted=self.mounted):
             case Step.FAIL:
                 self._failed = True

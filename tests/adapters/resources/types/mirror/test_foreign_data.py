@@ -12,6 +12,7 @@ from clussvc.linux.storage import drbd
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import MirrorView
 from clussvc.replication.rules.mirror import Disk, DrbdState, Link
+from clussvc.resources.types.base import Copies
 from clussvc.resources.types.mirror import backing_disk, local_mirror, mirrored_disk, owner
 from clussvc.resources.types.mirror.settings import Settings
 
@@ -86,3 +87,25 @@ def test_blank_disks_under_an_exported_signature_name_the_remedy(monkeypatch):
 
     with pytest.raises(ClusterError, match="cluster resource unset 'FILES Disk' Signature"):
         owner.MirrorOwner(resource, mirror).promote()
+
+
+@pytest.mark.parametrize("was_mirrored_again", [False, True])
+def test_a_disk_with_the_only_copy_of_writes_is_not_resynchronised(tmp_path, monkeypatch, was_mirrored_again):
+    """Node A loses its peer and writes alone. Then B is the only node in the set, and has the disk mounted."""
+    actions = {name: Mock() for name in ("resume", "outdate", "connect")}
+    for name, action in actions.items():
+        monkeypatch.setattr(drbd.Device, name, action)
+    resource = Mock(node_name="A", lease_overdue_ms=0)
+    resource.mirror = MirrorView(in_sync=("B",), owner="B", available=("A", "B"), size_bytes=0)
+    settings = Settings(device=device("/dev/x"), peer="b", mirror_id=MIRROR_ID, secret="s", timeout_s=3, rate_mb=1)
+    mirror = local_mirror.LocalMirror(resource, settings)
+    mirror._record = backing_disk.DiskRecord(MIRROR_ID, tmp_path)
+    former = owner.MirrorOwner(resource, mirror)
+    former._copies = Copies(nodes=frozenset("A"), term=1)
+    former.step(DrbdState(disk=Disk.UP_TO_DATE, primary=True, held=True))
+    if was_mirrored_again:
+        former.step(DrbdState(disk=Disk.UP_TO_DATE, peer_disk=Disk.UP_TO_DATE, link=Link.CONNECTED, primary=True))
+
+    mirror._standby_step(DrbdState(disk=Disk.UP_TO_DATE))
+
+    assert (was_mirrored_again, not was_mirrored_again) == (actions["connect"].called, resource.failed.called)
