@@ -37,9 +37,12 @@ def _lacks_positions(config: Config, primary: Resource, replica: Resource) -> bo
     owner = config.groups[replica.group].owned
     if owner is None or replica.state is not ResourceState.ONLINE:
         return False
-    text = attributes_of(config.nodes[owner], transient=True).get(member_attribute(primary.id), "")
-    report = decode_record(text, ReplicaReport)
+    report = _replica_report(primary, config.nodes[owner])
     return report is not None and not report.starting and not report.has_positions
+
+
+def _replica_report(primary: Resource, node: Node) -> ReplicaReport | None:
+    return decode_record(attributes_of(node, transient=True).get(member_attribute(primary.id), ""), ReplicaReport)
 
 
 def data_report(primary: Resource, node: Node) -> DataReport | None:
@@ -62,20 +65,28 @@ def comparison_of(config: Config, primary: Resource) -> Comparison | None:
         if report is not None and _is_current(report, replica):
             reports[node.name] = report
         elif not node.vacant:
-            absent[node.name] = _absence(node, replica)
+            absent[node.name] = _absence(primary, node, replica)
             if replica is None and None not in by_node:
                 unused.append(node.name)
     if all(report.is_empty for report in reports.values()):
         # MaxInstances leaves these nodes without a replica, so they would keep every new service from starting.
         absent = {name: cause for name, cause in absent.items() if name not in unused}
-    is_stalled = any(_cannot_report(node, by_node.get(node.id)) for node in nodes if node.name in absent)
+    is_stalled = any(_cannot_report(primary, node, by_node.get(node.id)) for node in nodes if node.name in absent)
     return replace(compare(reports, absent), is_stalled=is_stalled or any(name in absent for name in unused))
 
 
-def _cannot_report(node: Node, replica: Resource | None) -> bool:
+def _cannot_report(primary: Resource, node: Node, replica: Resource | None) -> bool:
     if replica is None:
         return not node.up or node.paused
-    return not node.up or not replica.persistent_state or replica.state is ResourceState.FAILED
+    is_stopped = not replica.persistent_state or replica.state is ResourceState.FAILED
+    return not node.up or is_stopped or _runs_earlier_release(primary, node, replica)
+
+
+def _runs_earlier_release(primary: Resource, node: Node, replica: Resource) -> bool:
+    """Return whether a running replica's monitor is of release 0.5.0. A later monitor sends its DataReport first."""
+    if data_report(primary, node) is not None:
+        return False
+    return replica.state is ResourceState.ONLINE and _replica_report(primary, node) is not None
 
 
 def _is_current(report: DataReport, replica: Resource | None) -> bool:
@@ -86,11 +97,15 @@ def _is_current(report: DataReport, replica: Resource | None) -> bool:
     return is_online
 
 
-def _absence(node: Node, replica: Resource | None) -> str:
+def _absence(primary: Resource, node: Node, replica: Resource | None) -> str:
     if not node.up:
         return f"{node.name} is down"
     if replica is None:
         return f"{node.name} is paused" if node.paused else f"{node.name} runs no replica"
+    if _runs_earlier_release(primary, node, replica):
+        return f"the replica on {node.name} runs under release 0.5.0, and reports only after an upgrade and a restart"
     if replica.state is ResourceState.ONLINE:
         return f"the replica on {node.name} has not reported yet"
+    if replica.state is ResourceState.ONLINE_PENDING and data_report(primary, node) is None:
+        return f"the replica on {node.name} is starting; if it is empty, it reports only from release 0.6.0 on"
     return f"the replica on {node.name} {replica.state.phrase}"

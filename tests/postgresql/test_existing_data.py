@@ -99,6 +99,21 @@ def test_new_groups_wait_for_the_only_node_with_all_commits(database):
         wait_until(lambda node=node: database.query(node, "select count(*) from late") == "100", "no commit is lost")
 
 
+def test_a_replica_that_started_without_a_primary_resource_takes_part(database):
+    run(database, "group", "stop", "SQL", "--force", "--wait")
+    run(database, "group", "delete", "SQL", "--force", "--wait")
+    run(database, "group", "stop", "SQL Copies", "--node", database.lab[2].name, "--force", "--wait")
+    run(database, "group", "start", "SQL Copies", "--wait")
+    run(database, "group", "create", "SQL")
+    address = f"Address={ADDRESS}", f"SubnetMask={PREFIX}"
+    run(database, "resource", "create", "SQL IP", "--group", "SQL", "--type", "IP Address", *address)
+    run(database, "resource", "create", "SQL Leader", "--group", "SQL", "--type", "PostgreSQL Leader", "Of=SQL Copy")
+
+    run(database, "group", "start", "SQL", "--timeout", "60")
+
+    database.settle()
+
+
 @pytest.mark.covers("data-comparison")
 def test_the_suggested_command_gives_up_a_missing_node(database):
     missing, first, _ = database.lab.nodes[::-1]

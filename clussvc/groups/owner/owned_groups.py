@@ -58,13 +58,14 @@ from clussvc.model.monitor_messages import (
     secret_names_entry,
 )
 from clussvc.model.programs.task_runs import is_task
+from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
 from clussvc.replication.rules.exclusions import exclusions, has_modes
-from clussvc.replication.rules.strictness import with_strictness
+from clussvc.replication.rules.strictness import durability_of, with_strictness
 from clussvc.resource_manager.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
 from clussvc.resource_manager.known_types import find_type, has_capability, type_of
@@ -161,7 +162,7 @@ class OwnedGroups:
         """The nodes that accept groups, according to the newest configuration."""
         self._replica_contexts: dict[ResourceId, tuple[int, Primary | None, str, MirrorView | None]] = {}
         """For each local replica, the replica count, primary and its address that were last sent to it."""
-        self._exclusions: dict[ResourceId, dict[NodeId, str]] = {}
+        self._modes: dict[ResourceId, tuple[dict[NodeId, str], Durability]] = {}
         """For each local primary, the excluded nodes that were last sent to it."""
         self._migrations: dict[ResourceId, LiveMigration] = {}
         self._migrating: set[ResourceId] = set()
@@ -410,23 +411,23 @@ class OwnedGroups:
                     self._respecified.append(resource.id)
 
     def _note_primaries(self, config: Config, owned: Iterable[Group]) -> None:
-        """Notify the local replicas immediately when their primary changes, and a primary when its exclusions do."""
+        """Notify the local replicas immediately when their primary changes, and a primary when its mode does."""
         before, self._replica_contexts = self._replica_contexts, {}
-        excluded, self._exclusions = self._exclusions, {}
+        modes, self._modes = self._modes, {}
         instances = {group.id for group in owned if group.instance_of is not None}
         leading = {known.name for known in config.types.values() if known.declaration.leads} if instances else ()
         for leader in config.resources.values() if leading else ():
             if leader.type not in leading:
                 continue
             if leader.group in self._sequencers and has_modes(config, leader):
-                self._exclusions[leader.id] = exclusions(config, leader)
-                if self._exclusions[leader.id] != excluded.get(leader.id, {}):
+                self._modes[leader.id] = exclusions(config, leader), durability_of(config, leader)
+                if self._modes[leader.id] != modes.get(leader.id, ({}, Durability())):
                     self._respecify([config.groups[leader.group]])
-            # Skip resources that have never promoted a replica.
+            # Before the first term, a replica only needs to know that it has a primary resource.
             has_view = leader.term or has_capability(config, leader, Capability.COMPARES_COPIES)
-            for replica in replicas_of(config, leader) if has_view else ():
+            for replica in replicas_of(config, leader):
                 if replica.group in instances:
-                    address = primary_address(config, replica, self._node)
+                    address = primary_address(config, replica, self._node) if has_view else ""
                     told = (*replica_context(config, replica), address, mirror_view(config, replica))
                     self._replica_contexts[replica.id] = told
                     if told != before.get(replica.id):

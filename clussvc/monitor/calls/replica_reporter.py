@@ -95,8 +95,8 @@ class ReplicaReporter:
                 self._prove(view)
                 covers = tuple(node for node, position in view.positions.items() if self._has(position))
                 self._report = replace(self._report, covers=covers)
-                self._link.write(view, self._report)
                 self._write_data_report(view)
+                self._link.write(view, self._report)
         self._slot.is_reporting = True
         threading.Thread(target=self._run, name="replica report", daemon=True).start()
 
@@ -117,9 +117,9 @@ class ReplicaReporter:
                     time.sleep(CHECK_INTERVAL_MS / 1000)
                     continue
                 wait_ms = self._step(view)
+                self._write_data_report(view)
                 if self._runs and self._report != view.recorded:
                     self._link.write(view, self._report)
-                self._write_data_report(view)
             except ClusterError:
                 time.sleep(RECHECK_INTERVAL_MS / 1000)
 

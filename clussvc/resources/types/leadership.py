@@ -85,7 +85,7 @@ class Leadership(ResourceType):
         ),
         looks_alive_interval_ms=250,
         leads="Of",
-        version=3,
+        version=4,
         capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True

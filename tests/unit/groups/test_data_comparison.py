@@ -193,3 +193,11 @@ def test_the_default_of_strict_is_a_value_that_the_monitor_accepts():
 def test_a_service_without_a_synchronous_set_is_not_strict():
     config = service(term=1).config
     assert not durability_of(config, config.resources["LEAD"]).strict
+
+
+def test_a_monitor_of_the_previous_release_stalls_the_comparison():
+    world = service(NEW, NEW)
+    assert stalled_comparison(world.config, world.config.groups["MAIN"]) is None
+    report = encode_record(ReplicaReport(has_positions=True))
+    world.do(SetNodeAttributes(node=3, values={member_attribute("LEAD"): report}, transient=True))
+    assert "NODE1" == next_step(world)["node"]

@@ -33,7 +33,7 @@ class MariaDBPrimary(Leadership):
                 state="one-shot",
             ),
         ),
-        version=1,
+        version=2,
         api_version=1,
         capabilities=(),
     )

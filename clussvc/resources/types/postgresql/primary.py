@@ -112,7 +112,7 @@ class PostgreSQLPrimary(ResourceType):
         looks_alive_interval_ms=1_000,
         is_alive_interval_ms=10_000,
         leads="Of",
-        version=4,
+        version=5,
         capabilities=(Capability.NEEDS_PEERS,),
     )
     processes_only: ClassVar[bool] = True
