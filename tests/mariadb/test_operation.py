@@ -128,6 +128,9 @@ def test_the_replicas_recover_from_a_dump_of_all_databases(database):
         assert 0 == load.wait(120)
     with database.writing():
         database.settle()
+    engine = "SELECT engine FROM information_schema.tables WHERE table_schema = 'mysql' AND table_name = 'event'"
+    for node in (primary, *replicas):
+        database.wait_for_result(node, engine, "Aria")
     for node in replicas:
         database.remove_kept(node)
 

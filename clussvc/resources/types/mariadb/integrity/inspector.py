@@ -14,6 +14,7 @@ from clussvc.resources.types.mariadb.integrity.baseline import BaselineWriter
 from clussvc.resources.types.mariadb.integrity.commits import commit_obstacle
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.memory_tables import EmptiedTables
+from clussvc.resources.types.mariadb.integrity.system_tables import restore_engines
 from clussvc.resources.types.mariadb.integrity.tables import TableScanner, describe_risks
 from clussvc.resources.types.mariadb.replication.pruning import delete_old_positions
 from clussvc.resources.types.mariadb.server import settings
@@ -62,6 +63,7 @@ class Inspector:
     def _run(self) -> None:
         rounds_between = {
             self._keep_writable: 1,
+            self._restore_engines: 1,
             self._advance_baseline: 1,
             self._prune: 1,
             self._check_commit: 2,
@@ -97,6 +99,9 @@ class Inspector:
             changed = settings.restore_variables(self._session, {"read_only": 0, "tx_read_only": 0})
         if changed:
             self._resource.report_event(f"{', '.join(changed)} kept the primary from committing, and was set back")
+
+    def _restore_engines(self) -> None:
+        restore_engines(self._server.layout.data, self._session)
 
     def _advance_baseline(self) -> None:
         if not self._crash_check.doubt:

@@ -11,6 +11,7 @@ from typing import Any, Final
 from clussvc.plugin.replication import Primary, is_in_sync
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
+from clussvc.resources.types.mariadb.integrity.system_tables import restore_engines
 from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel
 from clussvc.resources.types.mariadb.replication.pruning import ListPruner
 from clussvc.resources.types.mariadb.replication.upstream import NOT_CONNECTED, Source, Upstream
@@ -269,6 +270,7 @@ class Follower:
         """Enable the primary's events, again after every replicated write, which may have created one."""
         wanted = self._events
         if wanted is not None and (wanted, history := self._history()) != self._applied_events:
+            restore_engines(self._server.layout.data, self._server.control)
             events.enable_exactly(self._server.control, wanted)
             self._applied_events = wanted, history
 
