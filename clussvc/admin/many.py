@@ -45,6 +45,7 @@ from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.security.secrets import masked_text
 from clussvc.ports import ClusterAccess
+from clussvc.resource_manager.checkpoints import FORMER_TOPIC
 
 _READ_ONLY_METHODS: Final = (
     "redactor",
@@ -132,7 +133,7 @@ class WhatIfRun(DryRun):
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
         """Ask no node about a quorum disk or witness that was not prepared, and refuse most other queries."""
-        if question["topic"] in (OVERLAPS_TOPIC, SELF_FENCING_TOPIC):  # The test of the latter leaves nothing armed.
+        if question["topic"] in (OVERLAPS_TOPIC, FORMER_TOPIC, SELF_FENCING_TOPIC):  # The last leaves nothing armed.
             return dict(self._access.inquire(question, nodes))
         if question["topic"] not in ("quorum-disk", "witness-marker"):
             raise self._refused()

@@ -48,6 +48,12 @@ def change_signature(path: Path) -> tuple[object, ...]:
     return tuple((name, each.st_ino, each.st_ctime_ns, each.st_size, each.st_mode) for name, each in statuses)
 
 
+def last_change_ns(path: Path) -> int:
+    """Return the latest modification time in a path. Raises OSError and ClusterError."""
+    with contextlib.closing(_walk(GuardedPath(path))) as files:
+        return max(file.status.st_mtime_ns for _, file in files)
+
+
 def pack(path: Path) -> bytes:
     """Pack a path. Raises OSError, and ClusterError(``cannot-follow``) if it cannot be packed."""
     entries = []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import os
@@ -15,6 +16,7 @@ from clussvc.linux.files import read_record, write_atomically
 from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.model.errors import ClusterError
 
+RECORD_NAME: Final = "replaceable.json"
 ENTRIES_MAX: Final = 2_000
 """For a record by checkpoint. A monitor does not learn which checkpoints were deleted."""
 
@@ -35,14 +37,14 @@ class DisplacedFiles:
     """
 
     def __init__(self, run_dir: Path) -> None:
-        self._file = run_dir / "replaceable.json"
+        self._file = run_dir / RECORD_NAME
         self._lock = threading.Lock()
 
     def note(self, checkpoint: str, packed: bytes | None) -> None:
-        """Record that these packed files were saved or restored and so need no backup. None clears the record."""
+        """Record that these packed files were saved or restored and so need no backup. None clears the digest."""
         with self._lock:
             known, digest = read_record(self._file), "" if packed is None else hashlib.sha256(packed).hexdigest()
-            if known.get(checkpoint, "") != digest:
+            if known.get(checkpoint) != digest:
                 write_atomically(self._file, json.dumps(with_entry(known, checkpoint, digest)).encode(), mode=0o600)
 
     def keep(self, checkpoint: str, path: GuardedPath, incoming: bytes) -> Path | None:
@@ -59,6 +61,20 @@ class DisplacedFiles:
         # If the restore fails and is repeated, the same files are not copied again.
         self.note(checkpoint, _state_of(path))
         return copy
+
+
+def former_checkpoints(run: Path, ids: Mapping[str, str]) -> dict[str, int]:
+    """Return the time of the last change of each path that a monitor in ``run`` has had as a checkpoint.
+
+    ``ids`` has the new checkpoint id by path. Its end is the same for every resource.
+    """
+    known = {key.rpartition(":")[2] for record in run.glob(f"*/{RECORD_NAME}") for key in read_record(record)}
+    changes = {}
+    for path, checkpoint in ids.items():
+        if checkpoint.rpartition(":")[2] in known:
+            with contextlib.suppress(OSError, ClusterError):
+                changes[path] = archives.last_change_ns(GuardedPath(path))
+    return changes
 
 
 def _state_of(path: Path) -> bytes:

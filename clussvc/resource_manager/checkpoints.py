@@ -23,6 +23,8 @@ from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MA
 PATH_LENGTH_MAX: Final = 1_000
 PATHS_TOPIC: Final = "paths"
 """Topic of the node query that checks whether paths can be checkpointed."""
+FORMER_TOPIC: Final = "former-checkpoints"
+"""Topic of the node query that asks when paths that were checkpoints before have last changed."""
 _WINDOWS_PATH: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
 """Matches Windows registry keys, key containers and paths with a drive letter."""
 

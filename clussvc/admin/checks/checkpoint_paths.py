@@ -6,12 +6,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from clussvc.admin.many import DryRun
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.updates import MoveGroup
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, bad_argument
-from clussvc.model.states import ResourceState
+from clussvc.model.states import MoveCause, ResourceState
 from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.checkpoints import PATHS_TOPIC, checkpoint_id, path_problem
+from clussvc.resource_manager.checkpoints import FORMER_TOPIC, PATHS_TOPIC, checkpoint_id, path_problem
 
 
 def path_refusal(
@@ -37,6 +40,40 @@ def path_refusal(
         notes += problems
         return None
     return bad_argument("{problems} Nothing was changed.", problems=problems[0]) if problems else None
+
+
+def move_to_newest_files(
+    access: ClusterAccess, resource: Resource, paths: Sequence[str], notes: list[str]
+) -> MoveGroup | None:
+    """Return the move of an idle group to the node with the newest files, if new paths were checkpoints before.
+
+    A resource that was deleted and created again has no saved version, so its first node's files replace all others.
+    """
+    config = access.config()
+    group = config.groups[resource.group]
+    newest = _newest_node(access, config, resource, paths)
+    if newest is None or newest == group.owned:
+        return None
+    because = f"{config.node_name(newest)} has the newest files of the checkpoints of {resource.name}"
+    is_idle = all(member.state is ResourceState.OFFLINE for member in config.resources_of(group.id))
+    is_free = group.owned is None or group.move is None
+    if is_idle and is_free and check_can_own(config, group, newest) is None:
+        notes.append(f"Group {group.name} goes to {config.node_name(newest)}, because {because}.")
+        return MoveGroup(group=group.id, to=newest, cause=MoveCause.ADMIN, because=because)
+    notes.append(f"{because}. To use them, copy them to the group's node before the group next moves.")
+    return None
+
+
+def _newest_node(access: ClusterAccess, config: Config, resource: Resource, paths: Sequence[str]) -> NodeId | None:
+    ids = {path: checkpoint_id(resource.id, path) for path in paths if not path_problem(path)}
+    new = {path: key for path, key in ids.items() if key not in config.checkpoints}
+    nodes = {node.name: node.id for node in config.nodes.values() if node.up}
+    try:
+        answers = access.inquire({"topic": FORMER_TOPIC, "ids": new}, list(nodes)) if new else {}
+    except ClusterError:
+        return None
+    changes = {name: max(answer["changes"].values()) for name, answer in answers.items() if answer.get("changes")}
+    return nodes[max(changes, key=changes.__getitem__)] if changes else None
 
 
 def _inspect_on_owner(

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from clussvc import api
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.change_effects import reload_refusal
-from clussvc.admin.checks.checkpoint_paths import path_refusal
+from clussvc.admin.checks.checkpoint_paths import move_to_newest_files, path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.checks.network.primary_address import with_primary_address
@@ -257,7 +257,9 @@ class ResourceHandler(Handler):
                         disk=disk.name,
                     )
         raise_if_refused(path_refusal(self.access, resource, paths, self.notes, secret=secret))
-        return updates.SetCheckpoints(resource=resource.id, add=tuple(paths), secret=secret)
+        added = updates.SetCheckpoints(resource=resource.id, add=tuple(paths), secret=secret)
+        move = move_to_newest_files(self.access, resource, paths, self.notes)
+        return added if move is None else updates.Batch(updates=(added, move), whole=True)
 
     @makes(api.resource.remove_checkpoints)
     def remove_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:

@@ -88,10 +88,11 @@ from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel
+from clussvc.monitor.displaced_files import former_checkpoints
 from clussvc.operations.typed_state import from_json
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.alternatives import idle_if_owned
-from clussvc.resource_manager.checkpoints import PATHS_TOPIC
+from clussvc.resource_manager.checkpoints import FORMER_TOPIC, PATHS_TOPIC
 from clussvc.service.agents.installed import answer_agents
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
@@ -210,6 +211,7 @@ class NodeQueries:
             PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._node_config.run, question),
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
             PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
+            FORMER_TOPIC: lambda question: {"changes": former_checkpoints(self._node_config.run, question["ids"])},
             "suspension": lambda question: answer_suspension(self._access, self._inspector, question),
             **dict.fromkeys(
                 (JOB_TOPIC, *JOB_TOPICS.values()),

@@ -159,3 +159,33 @@ def test_a_path_that_is_added_during_the_start_is_saved(cluster: Cluster) -> Non
     cluster.command("group", "SLOW", "/offline", "/wait:60")
     cluster.command("res", "Slow", "/delete")
     cluster.command("group", "SLOW", "/delete")
+
+
+def test_a_resource_that_is_created_again_starts_with_the_newest_files(cluster: Cluster) -> None:
+    first, second, _ = cluster.lab.nodes
+
+    def create() -> None:
+        program = ("/type:Generic Application", "/priv", "CommandLine=sleep 999")
+        cluster.command("res", "Again", "/create", "/group:AGAIN", *program)
+        cluster.command("res", "Again", "/addcheckpoints:/run/again.conf")
+
+    def delete() -> None:
+        cluster.command("group", "AGAIN", "/offline", "/wait:60")
+        cluster.command("res", "Again", "/delete", "/yes")
+
+    assert first.run("sh", "-c", "printf old > /run/again.conf").returncode == 0
+    cluster.command("group", "AGAIN", "/create")
+    create()
+    cluster.command("group", "AGAIN", f"/online:{first.name}", "/wait:60")
+    cluster.command("group", "AGAIN", f"/moveto:{second.name}", "/wait:60")
+    assert second.run("sh", "-c", "printf new > /run/again.conf").returncode == 0
+    delete()
+    cluster.command("group", "AGAIN", f"/moveto:{first.name}", "/wait:60")
+
+    create()
+    cluster.command("group", "AGAIN", "/online", "/wait:60")
+    cluster.command("group", "AGAIN", f"/moveto:{first.name}", "/wait:60")
+
+    assert first.run("cat", "/run/again.conf").stdout == "new"
+    delete()
+    cluster.command("group", "AGAIN", "/delete")
