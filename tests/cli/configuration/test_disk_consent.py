@@ -1,12 +1,16 @@
 """A new disk that nothing protects needs fence devices or consent, on every route."""
 
 import shlex
+from dataclasses import replace
 
 import pytest
 
+from clussvc.admin.document.planner import changes_to
+from clussvc.admin.restore.restoring import document_of_backup, fit_to_cluster
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.updates import CreateFenceDevice, Overlap, ReportOverlaps
 from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from tests.cli.fake_access import FakeAccess
 from tests.operations.harness import run_command
 
@@ -111,3 +115,10 @@ def test_the_command_that_status_names_clears_an_overlap(access, cluster):
     assert "cluster group clear-failures G" in cluster("status")
     cluster("group clear-failures G")
     assert "two nodes" not in cluster("status")
+
+
+def test_a_backup_from_before_the_upgrade_does_not_end_the_waits(access):
+    backup = document_of_backup(replace(access.config(), level=FENCE_WAIT_LEVEL - 1))
+    document, _ = fit_to_cluster(access.config(), backup)
+
+    assert [] == changes_to(access.config(), document, prune=False)
