@@ -6,6 +6,7 @@ import json
 from dataclasses import replace
 
 import pytest
+from click.testing import CliRunner
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.replication import replications
@@ -19,6 +20,7 @@ from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
 from clussvc.resources.types.postgresql.exporter import metrics as database_families
 from clussvc.resources.types.postgresql.exporter.health_check import database_health
+from cluster_cli.main import main
 from cluster_cli.output.databases import summary
 from tests.cli.syntax.test_aliases import access, cluster  # noqa: F401
 from tests.unit.diagnostics.samples import ISOLATED, MEMBER, after
@@ -167,3 +169,14 @@ def test_nobody_is_told_to_start_a_node_that_runs(config, fault, remedy):
 
 def test_the_default_mode_does_not_read_as_the_state_of_the_replicas(config):
     assert line(assessed(config)).endswith("; synchronous (waits for the in-sync replicas, strict)")
+
+
+@pytest.mark.parametrize("template", ["postgresql-ha", "mariadb-ha"])
+@pytest.mark.parametrize("nodes", [2, 3])
+def test_creation_says_that_one_of_two_nodes_commits_alone(access, cluster, tmp_path, template, nodes):
+    access._config = replace(access.config(), nodes=dict([*access.config().nodes.items()][:nodes]))
+    runner = CliRunner(env={"CLUSSVC_SOCKET": str(tmp_path / "admin.sock")})
+
+    result = runner.invoke(main, ["group", "create", "SQL", "--template", template, "address=192.0.2.50/24"])
+
+    assert (0, nodes == 2) == (result.exit_code, "commits alone" in result.output), result.output

@@ -36,6 +36,7 @@ from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration,
 from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
+from clussvc.replication.rules.strictness import creation_notes
 from clussvc.resource_manager.hooks.calls import HookCall, NoAnswer
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.known_types import check_private, find_type, has_capability, type_of
@@ -76,6 +77,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
         notes += (f"{verdict.sentence(resource.name)} {verdict.remedy}".rstrip() for verdict in advice)
         effects = [verdict.text for verdict in verdicts if verdict.kind == "effect"]
         notes += effect_notes(config, resource, remarks, effects)
+        notes += creation_notes(config, resource)
         notes += probe_port_notes(config, config.resources.get(resource.id), resource)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
         notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")

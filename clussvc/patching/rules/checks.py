@@ -72,12 +72,12 @@ def _replica_obstacles(config: Config, node: Node, primary: Resource) -> Iterato
     )
     replica_nodes = {config.groups[replica.group].owner for replica in replicas_of(config, primary)}
     lagging = replica_nodes & config.nodes.keys() - {node.id, *left, *exclusions(config, primary)}
-    if missing_strict_replicas(config, replace(primary, in_step=left)):
-        text = f"{primary.name} is in strict mode, and would have too few replicas in sync to accept writes."
-        yield Obstacle(code="last-replica", group=group, text=text)
-    elif len(left) < 2 and lagging:
+    if len(left) < 2 and lagging:
         names = ", ".join(sorted(map(config.node_name, lagging)))
         text = f"{primary.name} would have no standby in sync, because the replica on {names} is not in sync."
+        yield Obstacle(code="last-replica", group=group, text=text)
+    elif missing_strict_replicas(config, replace(primary, in_step=left)):
+        text = f"{primary.name} is in strict mode, and would have too few replicas in sync to accept writes."
         yield Obstacle(code="last-replica", group=group, text=text)
 
 

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import PropertyInfo
-from clussvc.model.suggestions import command
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
 
 SITE_AND_LAG_PROPERTIES: Final = (
     PropertyInfo(
@@ -63,20 +60,6 @@ NODE_PROPERTIES: Final = (
     ),
 )
 """Properties of the replica resource: ``NeverSynchronous`` and ``NeverPromoted``, two lists of nodes."""
-
-
-def creation_notes(change: Change) -> Iterator[Verdict]:
-    """Tell the creator of a primary resource with two data nodes that it is not strict."""
-    primary = change.new
-    replica = primary.cluster.resource(primary.text("Of"))
-    if change.old is not None or replica is None or primary.number("Strict") or primary.number("Asynchronous"):
-        return
-    if len(replica.possible_owners) == 2:
-        strict = command("replica", "durability", primary.group, "--strict")
-        yield Verdict.note(
-            f"{primary.name} has two data nodes. If one fails, the other commits alone, and those commits are lost if"
-            f" its disk is lost too. Add a third node, or block commits instead: {strict}"
-        )
 
 
 def mode_problems(values: Mapping[str, PropertyValue]) -> list[str]:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.durability import Durability, with_default_strict
+from clussvc.model.resources.durability import STRICT_NODES_MIN, Durability, with_default_strict
+from clussvc.model.suggestions import command
 from clussvc.replication.rules.exclusions import exclusions, has_modes
 from clussvc.replication.rules.sync_set import keeps_sync_set
+from clussvc.resource_manager.known_types import type_of
 
 
 def data_nodes(config: Config, primary: Resource) -> int:
@@ -43,3 +46,27 @@ def missing_strict_replicas(config: Config, primary: Resource) -> int:
     if not primary.in_step:
         return 0
     return max(durability_of(config, primary).minimum - (len(primary.in_step) - 1), 0)
+
+
+def creation_notes(config: Config, resource: Resource) -> Iterator[str]:
+    """Say that a database with two data nodes is not strict, when the later of its two resources is created.
+
+    A plain Leadership is left out, because its replicas may keep no synchronous set.
+    """
+    group = config.groups.get(resource.group)
+    if resource.id in config.resources or group is None or not (group.parallel or has_modes(config, resource)):
+        return
+    config = with_resources(config, [resource])
+    for primary in config.resources.values():
+        if not has_modes(config, primary) or primary.type == "Leadership":
+            continue
+        replica = config.resource_named(str(primary.private.get(type_of(config, primary).leads, "")))
+        mode = Durability.of(primary.private)
+        if replica is None or resource.id not in (primary.id, replica.id) or mode.strict or mode.asynchronous:
+            continue
+        if len(possible_nodes(config, replica.group)) == STRICT_NODES_MIN - 1:
+            strict = command("replica", "durability", config.groups[primary.group].name, "--strict")
+            yield (
+                f"{primary.name} has two data nodes. If one fails, the other commits alone, and those commits are lost"
+                f" if its disk is lost too. Add a third node, or block commits instead: {strict}"
+            )

@@ -20,7 +20,7 @@ that acknowledges no commit, records this node as the last primary, and then mak
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar, Final
@@ -32,7 +32,7 @@ from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PrimaryRecor
 from clussvc.model.resources.traits import Capability
 from clussvc.replication.replica_type import ReplicaType
 from clussvc.replication.rules.durability import CommitRule
-from clussvc.replication.rules.modes import MODE_PROPERTIES, creation_notes, mode_problems
+from clussvc.replication.rules.modes import MODE_PROPERTIES, mode_problems
 from clussvc.replication.sdk.local_keeper import LocalKeeper
 from clussvc.replication.sdk.replay_wait import await_replay
 from clussvc.replication.sdk.switchover import (
@@ -43,8 +43,6 @@ from clussvc.replication.sdk.switchover import (
     refused_promotion,
     require_current_data,
 )
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
@@ -101,11 +99,6 @@ class Leadership(ResourceType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Refuse durability modes that contradict each other."""
         return mode_problems(values)
-
-    @classmethod
-    def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Say what two data nodes cannot guarantee. The base type may promote replicas that keep no synchronous set."""
-        return () if cls is Leadership else creation_notes(change)
 
     def prepare_promotion(self, promotion: Promotion) -> None:
         """Prepare this node before the resource waits for its replica, for example by creating the first data."""

@@ -31,7 +31,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
 from clussvc.model.suggestions import command
-from clussvc.replication.rules.modes import creation_notes, mode_problems
+from clussvc.replication.rules.modes import mode_problems
 from clussvc.replication.sdk.keeper import recorded_set
 from clussvc.replication.sdk.replay_wait import REPORT_INTERVAL_S, await_replay
 from clussvc.replication.sdk.switchover import Demotion, await_comparison, begin_term, require_current_data
@@ -140,8 +140,8 @@ class PostgreSQLPrimary(ResourceType):
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse properties of a later functional level, and say what two data nodes cannot guarantee."""
-        return [*property_verdicts(change, cls.info), *creation_notes(change)]
+        """Refuse properties of a later functional level."""
+        return property_verdicts(change, cls.info)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""
