@@ -139,6 +139,7 @@ missing_for_mariadb() {
     for each in mariadbd:mariadb-server mariadb-backup:mariadb-backup mkfs.ext4:e2fsprogs nft:nftables; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
+    [[ -e /usr/lib/mysql/plugin/provider_lz4.so ]] || printf '%s\n' mariadb-plugin-provider-lz4
 }
 
 # For script/test-migration: the cluster managers that users come from, and the servers that their agents run.

@@ -109,6 +109,22 @@ def test_backups_are_set_up_and_taken_while_commits_block(database, repository):
         writer.wait_for_commits()
 
 
+def test_every_node_purges_its_expired_logs_once_they_are_archived(database, repository):
+    commit(database, 7)
+    nodes = database.roles()
+    newest = [database.sql(node, "FLUSH LOCAL BINARY LOGS; SHOW MASTER STATUS").split()[0] for node in nodes]
+    database.command("mariadb", "backup", "DB")
+    finished_second()
+
+    database.set_settings("binlog_expire_logs_seconds=1")
+
+    def oldest():
+        return [database.sql(node, "SHOW BINARY LOGS").split()[0] for node in nodes]
+
+    wait_until(lambda: newest == oldest(), "the logs are purged", limit_s=90)
+    database.set_settings()
+
+
 def remove(database):
     for group in (database.group, f"{database.group} Replicas"):
         database.command("group", "stop", group, "--force", "--timeout", "60")

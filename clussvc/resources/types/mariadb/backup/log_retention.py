@@ -82,14 +82,26 @@ class LogRetention:
         """A server id, and the logs of that run of the server that are known to be archived."""
         self._expire_at_s = 0.0
         self._query_at_s = 0.0
+        self._settings: object = None
+        self._logged_error = ""
 
     def poll(self, server: Server, values: Mapping[str, Any]) -> None:
         """Start a purge if one may be due. Raises OSError."""
+        self._log_error()
+        if server.layout.settings != self._settings:
+            self._settings = server.layout.settings
+            self._expire_at_s = 0.0
         space = _space_of(server.layout)
         is_due = space.is_low or time.monotonic() >= self._expire_at_s
         if is_due and self._purging.is_ready and space.free_bytes >= WRITABLE_BYTES_MIN:
             self._expire_at_s = time.monotonic() + EXPIRY_INTERVAL_S
             self._purging.start(lambda: self._purge(server, values, space))
+
+    def _log_error(self) -> None:
+        error = self._purging.error or self._querying.error
+        if error and error != self._logged_error:
+            self._resource.log_warning(f"binary logs cannot be purged, which is tried again: {error}")
+        self._logged_error = error
 
     def _purge(self, server: Server, values: Mapping[str, Any], space: Space) -> None:
         with contextlib.closing(server.new_session()) as session:
