@@ -19,7 +19,7 @@ from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.global_update.updates import Batch, SetNodeAttributes
-from clussvc.groups.data_comparison import comparison_of, data_report
+from clussvc.groups.data_comparison import comparison_of, data_report, needs_comparison
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.clone_state import member_attribute, primary_attribute
@@ -79,8 +79,17 @@ def is_forced(config: Config, primary: Resource, node: NodeId) -> bool:
     if primary.in_step:
         is_marked = uses_scores(config, primary) or (primary.history is not None and primary.history.forced)
         return is_marked and node in primary.in_step
+    if needs_comparison(config, primary):
+        return _overruling_node(config, primary) == node
     source, final = _final_position(config, primary)
     return final.forced and source == node
+
+
+def _overruling_node(config: Config, primary: Resource) -> NodeId | None:
+    """Return the node that was forced in place of a comparison. That outlasts a term, until the set is recorded."""
+    _, last = last_primary(config, primary)
+    finals = _records(config, primary, FinalPosition).items()
+    return next((node for node, final in finals if final.forced and final.term >= (last.term if last else 0)), None)
 
 
 # --- Obstacles --------------------------------------------------------------------------------------------------------
@@ -110,8 +119,7 @@ def data_obstacle(
     if primary.state in _SERVING and not promoting:
         return broken_replication(config, primary, node) if node != group.owned and not _has_failed(group) else None
     if (comparison := comparison_of(config, primary)) is not None:
-        chosen, final = _final_position(config, primary)
-        if not final.forced:
+        if (chosen := _overruling_node(config, primary)) is None:
             return comparison.obstacle(config.node_name(node)) or None
         return None if chosen == node else f"an administrator forced {config.node_name(chosen)} to become the primary"
     report = _records(config, primary, ReplicaReport).get(node)
@@ -182,7 +190,7 @@ def forced_position(config: Config, primary: Resource, forced: NodeId) -> Batch:
 def open_comparison(config: Config, primary: Resource) -> Comparison | None:
     """Return the comparison on which the next promotion depends. An administrator's choice overrules it."""
     comparison = comparison_of(config, primary)
-    return None if comparison is None or _final_position(config, primary)[1].forced else comparison
+    return comparison if comparison is not None and _overruling_node(config, primary) is None else None
 
 
 def stalled_comparison(config: Config, group: Group) -> tuple[str, str] | None:

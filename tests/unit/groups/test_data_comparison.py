@@ -116,6 +116,19 @@ def test_the_suggested_node_has_the_newest_known_data_and_ends_the_wait():
     assert (2, "") == (world.config.groups["MAIN"].owned, delay(world, 2))
 
 
+def test_a_forced_choice_lasts_until_its_promotion_has_succeeded():
+    world = service(OLD, NEW, NEW)
+    world.do(force_update(world.config, world.config.resources["LEAD"], 1))
+    world.do(SetNodeAttributes(node=1, values={primary_attribute("LEAD"): "announced"}))
+    change(world, "LEAD", term=1)
+    world.settle()
+    assert (1, "") == (world.config.groups["MAIN"].owned, delay(world, 1))
+
+    record_primary(world, 1)
+
+    assert delay(world, 1), "after a forced quorum, the old choice is void"
+
+
 def test_nobody_is_chosen_among_diverged_copies():
     world = service(at("1", lacks="2"), at("2", lacks="1"), EMPTY)
     assert all(delay(world, node) for node in (1, 2, 3))
