@@ -178,12 +178,12 @@ class Folder:
 
     def mark_on(self, node: str, limit_ms: int = QUERY_MS) -> Copy | None:
         """Fetch a node's mark, or return None if it has no copy."""
-        fetched = f"{self.path}/{STATE}/fetched"
         try:
-            self.rsync("--ignore-times", f"{self.on(node)}/{MARK}", fetched, limit_ms=limit_ms)
+            self.rsync("--ignore-times", f"{self.on(node)}/{MARK}", f"{self.path}/{STATE}/", limit_ms=limit_ms)
         except FileNotFoundError:
             return None
-        return parse_mark(GuardedPath(fetched).read_text(errors="replace"))
+        mark = GuardedPath(self.path, STATE, MARK)
+        return parse_mark(mark.read_text(errors="replace")) if not mark.is_symlink() and mark.is_file() else None
 
     def write_mark(self, copy: Copy, node: str | None = None) -> None:
         """Replace the mark on a node, or on this one."""

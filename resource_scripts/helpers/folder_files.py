@@ -22,7 +22,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import BinaryIO, NamedTuple
+from typing import Any, BinaryIO, NamedTuple
 
 MARK, STATE, REPLACED = ".synced", Path(".synced.d"), Path(".replaced")
 SQLITE_HEADER = b"SQLite format 3\0"
@@ -96,6 +96,12 @@ def open_file(name: str) -> BinaryIO:
     return os.fdopen(os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb")
 
 
+def read_json(path: Path) -> Any:
+    """Read a file of the state."""
+    with open_file(str(path)) as file:
+        return json.load(file)
+
+
 def header_of(name: str) -> bytes:
     """Return the first bytes of a file, or none if it is gone."""
     try:
@@ -127,8 +133,8 @@ def is_unchanged(name: str, entries: Listing, previous: Scan) -> bool:
 def last_scan() -> Scan:
     """Return the stored scan, or an empty one."""
     try:
-        began_ns, entries, databases = json.loads((STATE / "scan").read_bytes())
-    except (FileNotFoundError, ValueError):
+        began_ns, entries, databases = read_json(STATE / "scan")
+    except (OSError, ValueError):
         return Scan(0, {}, [])
     return Scan(began_ns, {name: Entry(*fields) for name, fields in entries.items()}, databases)
 
@@ -136,7 +142,8 @@ def last_scan() -> Scan:
 def write_file(path: Path, text: str, *, durably: bool = False) -> None:
     """Replace a file atomically."""
     new = STATE / "new"
-    with new.open("w") as file:
+    new.unlink(missing_ok=True)
+    with new.open("x") as file:
         file.write(text)
         file.flush()
         if durably:
@@ -245,6 +252,8 @@ def set_up() -> None:
         STATE.mkdir(0o700)
         with contextlib.suppress(PermissionError):
             os.utime(".", ns=(status.st_atime_ns, status.st_mtime_ns))
+    if STATE.is_symlink() or not os.access(STATE, os.W_OK):
+        raise OSError(f"{STATE.absolute()} is not a directory that its user can write to; remove it")
     (STATE / "empty").mkdir(exist_ok=True)
     for kept in sorted(REPLACED.glob("kept-*"))[:-KEPT_MAX]:
         remove(kept)
@@ -299,7 +308,7 @@ def finish(contents_name: str) -> None:
 
 def roll_back(contents_name: str) -> bool:
     """Undo an interrupted round. Returns whether the previous copy is whole again; if not, nothing was changed."""
-    listed = json.loads((STATE / contents_name).read_bytes())
+    listed = read_json(STATE / contents_name)
     wanted = {name: Entry(*fields) for name, fields in listed.items() if fields}
     present = list_files()
     places = [REPLACED, *REPLACED.glob("kept-*"), *STATE.glob("undo/*")]

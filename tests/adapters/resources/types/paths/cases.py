@@ -257,8 +257,9 @@ def web_client(site):
 
 def synced_folder(site, **values):
     home = give(site, {"NODE1/.synced": "", "NODE1/pages/note": NOTE})
-    site.run("install", "-d", "-o", "nobody", site.disk / "NODE2")
-    values |= {"Folder": f"{home}/NODE1", "Nodes": "NODE1, NODE2", "Target": f"{site.disk}/{{node}}"}
+    # Both copies are equally deep. A trial replaces one level, and a round copies its links to the other node.
+    site.run("install", "-d", "-o", "nobody", site.disk / "peers/NODE2")
+    values |= {"Folder": f"{home}/NODE1", "Nodes": "NODE1, NODE2", "Target": f"{site.disk}/peers/{{node}}"}
     return [resource(site, "Generic Script", ScriptFilepath=f"{SCRIPTS}/synced_folder.py", **values)]
 
 
