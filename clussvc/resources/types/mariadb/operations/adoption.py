@@ -23,7 +23,6 @@ from clussvc.plugin.operations import (
     run_job,
     waits,
 )
-from clussvc.replication.operations.replica_set import start_time
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
 
@@ -198,7 +197,7 @@ def abandon_start(run: Run, _: None) -> None:
     """Stop the groups, and set the clones aside, which would stand in the way of another attempt."""
     stop_groups(run, None)
     state = run.state
-    label = f"failed-adoption-{start_time(run)}"
+    label = f"failed-adoption-{run.current().started_ms // 1_000}"
     for node in run.call(api.node.status()):
         if node["name"] != state["node"] and node["state"] == "Up":
             with contextlib.suppress(Failed):
