@@ -86,6 +86,7 @@ from clussvc.resources.types.postgresql.server.origin import (
 from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, log_file_of
+from clussvc.resources.types.postgresql.server.timelines import remove_unfollowed_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker
 
@@ -475,6 +476,7 @@ class PostgreSQLReplica(RestoreTestable):
         former = layout.read(RESOURCE)
         is_managed = layout.has_data and origin_of(layout).is_own and not is_standby_cluster(self._local.values)
         if is_managed and not is_unused(layout) and (former not in ("", owner) or self._upstream.has_reused_timeline()):
+            remove_unfollowed_histories(layout.data)
             inherit(layout)
         if former != owner:
             layout.write(RESOURCE, owner, durable=True)

@@ -168,11 +168,24 @@ def remove_histories_after(data: GuardedPath, timeline: int) -> None:
             (data / "pg_wal" / history_name(number)).unlink()
 
 
+def remove_unfollowed_histories(data: GuardedPath) -> None:
+    """Remove the history files of timelines that are later than all the WAL of a stopped server.
+
+    At a start, PostgreSQL compares them only with the control file, which lags behind the WAL. It could then switch to
+    a timeline that lacks its last commits. A history that it fetches later is compared with the end of its WAL. Data
+    with a backup_label need the files.
+    """
+    timelines = [*map(_timeline_of, (data / "pg_wal").glob("[0-9A-F]" * 24))]
+    if timelines and not (data / "backup_label").exists():
+        remove_histories_after(data, max(timelines))
+
+
 def remove_diverged_histories(data: GuardedPath, control: Mapping[str, str]) -> list[int]:
     """Remove the newest history files if they fork off before the stopped server's state, and return their timelines.
 
     A diverged standby fetches the primary's history file although it cannot follow that timeline, and PostgreSQL then
     refuses to start. No WAL is removed, and the standby fetches the file again. ``control`` is from pg_controldata.
+    Other histories that it has not followed are removed too, but not returned.
     """
     if (data / "backup_label").exists():
         return []  # Recovery starts from the label, not from the control file.
@@ -186,6 +199,7 @@ def remove_diverged_histories(data: GuardedPath, control: Mapping[str, str]) -> 
             break
         (data / "pg_wal" / history_name(newest)).unlink()
         removed.append(newest)
+    remove_unfollowed_histories(data)
     return removed
 
 

@@ -18,7 +18,12 @@ from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManag
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, may_be_damaged
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import discard_code
-from clussvc.resources.types.postgresql.server.timelines import history_name, read_history, remove_diverged_histories
+from clussvc.resources.types.postgresql.server.timelines import (
+    history_name,
+    read_history,
+    remove_diverged_histories,
+    remove_unfollowed_histories,
+)
 from tests.adapters.resources.types.postgresql.test_replication import home  # noqa: F401
 from tests.adapters.resources.types.postgresql.test_safety import ONLINE, Node, node  # noqa: F401
 from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa: F401
@@ -50,6 +55,21 @@ def test_a_former_primary_starts_with_all_its_data_after_it_has_fetched_a_diverg
 
     assert ONLINE is report.state, report.detail
     assert "7" == node.query("select * from kept")
+
+
+@pytest.mark.parametrize(("segment", "label", "stays"), [(2, False, False), (3, False, True), (2, True, True)])
+def test_a_fetched_history_is_removed_unless_the_data_have_followed_it(
+    tmp_path: Path, segment: int, label: bool, stays: bool
+) -> None:
+    (tmp_path / "pg_wal").mkdir()
+    (tmp_path / "pg_wal" / history_name(3)).write_text("1\t0/100\treason\n2\t0/300\treason\n")
+    (tmp_path / "pg_wal" / f"{segment:08X}{1:016X}").touch()
+    if label:
+        (tmp_path / "backup_label").touch()
+
+    remove_unfollowed_histories(tmp_path)
+
+    assert stays == bool(read_history(tmp_path, 3))
 
 
 @pytest.mark.parametrize(
