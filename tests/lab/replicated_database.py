@@ -204,6 +204,7 @@ class Database:
                 signal_all([one for one in slow.processes() if "walreceiver" in one.argv[0]], signal.SIGSTOP)
                 self.wait_in_sync(*(node for node in self.lab.nodes if node is not slow))
                 primary.crash()
+                slow.thaw()  # It is the only replica left, so no commit is acknowledged without it.
             case "full":
                 primary.run("fallocate", "--length", SMALL_DISK_SIZE, f"{MOUNT_POINT}/ballast")
                 eventually(lambda: self.primary is not primary, "another node is primary", timeout_s=SETTLE_TIMEOUT_S)
@@ -222,8 +223,6 @@ class Database:
             self.boot(former)
         if fault == "service":
             self.start(former)
-        elif fault == "lag":
-            self._after(former).thaw()
         elif fault == "full":
             former.run("rm", f"{MOUNT_POINT}/ballast")
         elif fault in ("cable", "silence"):
