@@ -213,6 +213,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "MemoryLimit": _MIB,
         "MemoryLimit CpuLimit": _RESTART,
         "UserDirectory": {"level": 4},
+        "TimeZone": {"state": "learned"},
         "LastRun State.TaskRuns State.RunRequest": {"state": "volatile"},
         "Group Environment SecretEnvironment ConfigFiles SecretConfigFiles MemoryLimit CpuLimit OpenFilesLimit "
         "StopSignal StopTimeout PrivilegedPorts UseNetworkName State.TaskRuns State.RunRequest": {"level": 4},

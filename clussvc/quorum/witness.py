@@ -208,10 +208,7 @@ class WitnessClient:
                 at_ms = self._claim_ms(config, table, partition, until_ms, second=second, last=goes_last)
         else:
             self._answered_ms = None
-            if self.awaits_answer:
-                at_ms = self._retry_ms
-            elif holds and config.witness_open and leader == self._node:
-                at_ms = self._audit_ms
+            at_ms = self._read_ms(audits=holds and config.witness_open and leader == self._node)
         if not holds:
             at_ms = max(self._not_before_ms, self._retry_ms if at_ms is None else at_ms)
         if at_ms is None or not self._is_due(at_ms, now_ms) or self._pending is not None:
@@ -219,6 +216,12 @@ class WitnessClient:
         self._has_claimed |= drop is not None
         self._pending = QueryWitness(witness=config.witness, version=version, voters=config.voters, drop=drop)
         return self._pending
+
+    def _read_ms(self, *, audits: bool) -> int | None:
+        """Return when to read the witness although there is no tie."""
+        if self.awaits_answer:
+            return self._retry_ms
+        return self._audit_ms if audits else None
 
     def _follow_timing(self, timing: Timing, now_ms: int) -> None:
         """Adopt the configured timing, without mistaking a slower heartbeat or a shorter old lease for a tie."""

@@ -167,6 +167,7 @@ def test_a_database_explains_why_its_replicas_are_out_of_sync(cluster):
     cluster("group SQL /create /node:NODE2 /template:postgresql-ha address=192.0.2.50/24", "group SQL /online")
     config = cluster.access.config()
     number = {config.node_name(each.owned): each.name[-1] for each in config.groups.values() if each.instance_of}
+    cluster("res 'SQL Primary' /priv Strict=0")
     cluster.access.report_in_sync("SQL Primary", "NODE2")
     cluster.access.failing = {f"SQL Replica#{number['NODE3']}"}
     cluster(f"group 'SQL Replicas#{number['NODE1']}' /offline '/reason:disk swap'")

@@ -159,14 +159,6 @@ def test_a_hung_disk_is_reported_in_time(nodes, monkeypatch):
     path.with_suffix(".log.1").open("wb").close()
 
 
-def test_a_monitor_that_has_outlived_an_upgrade_is_named(nodes):
-    path = nodes.directory / "NODE2/default/log" / f"{nodes.config().resource_named('app').id}.log"
-    path.parent.mkdir(parents=True)
-    path.touch()
-
-    assert f"earlier release, and writes to {path}" in nodes.run("logs", "app").stderr
-
-
 def test_http_serves_operators_but_not_read_only_users(tmp_path):
     nodes = Nodes(tmp_path)
     with served_api(nodes) as server:

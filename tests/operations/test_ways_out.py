@@ -95,6 +95,7 @@ def test_an_operation_on_hanging_nodes_ends_or_is_reported_with_a_way_out(scenar
 
 def test_a_replica_that_never_clones_is_named_and_does_not_keep_the_locks():
     world = mariadb.MariaDBAdoption()
+    world.access.failing = {"DB Replica#3"}  # It is not online before the last step, which starts it again.
     last_step = len(world.send(api.operation.preview(world.start()))["steps"]) - 1
 
     (problem,), row = run_while_nodes_hang(world, last_step)

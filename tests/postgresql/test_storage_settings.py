@@ -88,7 +88,7 @@ def test_the_data_survive_a_clone_a_rewind_and_a_restore(database):
         assert not options or not sql(first, f"create database {name} template template0 {options}")
     assert not any(everywhere(first, f"set default_tablespace = far; {FILL}; {WRITE}"))
     assert not sql(first, "set client_encoding = utf8", 'create database "größe"')
-    assert not sql(first, r"do $$ begin execute E'create table caf\xe9 ()'; end $$", database="bytes")
+    assert not sql(first, r"do $$ begin execute E'create table men\xfc ()'; end $$", database="bytes")
     assert not sql(first, "begin; create table prepared (); prepare transaction 'open'")
     repository = shared_directory(database.lab, "repository")
     run(first, "postgresql", "setup-backups", "SQL", "--repository", str(repository), "--force")

@@ -41,6 +41,7 @@ from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
+from clussvc.resource_manager.known_types import find_type
 from clussvc.resource_manager.paths.implied import (
     implied_reasons,
 )
@@ -293,6 +294,8 @@ def _add_replication(row: ResourceRow, config: Config, resource: Resource) -> No
         unproven = tuple(node for node, report in last_reports(config, resource).items() if report.unproven)
         if unproven:
             row["unproven"] = names_of(config, unproven)
+    if resource.term and not leads(config, resource):
+        row["copies_files"] = True
     if resource.standings:
         row["copies"] = [*map(encoded, resource.standings)]
     if history and history.position:
@@ -305,6 +308,12 @@ def _add_replication(row: ResourceRow, config: Config, resource: Resource) -> No
         row["newest"] = list(comparison.newest)
         if comparison.awaited:
             row["awaited"] = list(comparison.awaited)
+
+
+def leads(config: Config, resource: Resource) -> bool:
+    """Return whether the resource is the primary of replicas."""
+    info = find_type(config, resource.type)
+    return info is not None and bool(info.leads)
 
 
 def type_of(info: TypeDeclaration) -> TypeRow:

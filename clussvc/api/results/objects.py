@@ -151,6 +151,7 @@ class ResourceRow(_Stateful):
     read_quorum: NotRequired[int]
     awaited: NotRequired[list[str]]
     newest: NotRequired[list[str]]
+    copies_files: NotRequired[bool]
     unproven: NotRequired[list[str]]
 
 

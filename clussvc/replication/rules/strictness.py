@@ -49,16 +49,13 @@ def missing_strict_replicas(config: Config, primary: Resource) -> int:
 
 
 def creation_notes(config: Config, resource: Resource) -> Iterator[str]:
-    """Say that a database with two data nodes is not strict, when the later of its two resources is created.
-
-    A plain Leadership is left out, because its replicas may keep no synchronous set.
-    """
+    """Say that a database with two data nodes is not strict, when the later of its two resources is created."""
     group = config.groups.get(resource.group)
     if resource.id in config.resources or group is None or not (group.parallel or has_modes(config, resource)):
         return
     config = with_resources(config, [resource])
     for primary in config.resources.values():
-        if not has_modes(config, primary) or primary.type == "Leadership":
+        if not has_modes(config, primary) or uses_scores(config, primary):
             continue
         replica = config.resource_named(str(primary.private.get(type_of(config, primary).leads, "")))
         mode = Durability.of(primary.private)

@@ -588,7 +588,7 @@ def promote(session: Session, resource: str, node: str) -> Screen:
 
 def _refuse_file_copy(session: Session, resource: Mapping[str, Any], node: str) -> None:
     """Require a confirmation for a script that copies files. It then starts without comparing the copies."""
-    if resource["type"] != "Generic Script" or resource["instances"] or session.confirmed:
+    if not resource.get("copies_files") or session.confirmed:
         return
     ages = "".join(f" {copy['node']} {copy['words']}." for copy in resource.get("copies", ()))
     raise CommandFailed(

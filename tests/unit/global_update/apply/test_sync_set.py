@@ -128,7 +128,7 @@ def test_only_an_in_sync_node_gets_the_group(world):
         config, config.groups[SQL], MoveCause.NODE_DOWN, resources=resources, hosting=Hosting.of(config), exclude={N1}
     )
     assert choice.node == N2
-    assert "the replica on NODE3 is out of sync and may lack commits" == dict(choice.rejected)[N3]
+    assert "NODE3 lacks the last copy of lead" == dict(choice.rejected)[N3]
 
 
 def test_another_replica_can_be_forced_while_there_is_no_primary(world):
