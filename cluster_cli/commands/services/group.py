@@ -238,11 +238,18 @@ def move(session: Session, group: str, node: str | None, source: str | None) -> 
     """Move a group to a node, or to the best available one."""
     name, limit_s = common.instance(session, "group", group, source), session.limit_s(MOVE_WAIT_S)
     session.progress(f"Moving resource group '{name}'{f' to node {node!r}' if node else ''}...\n")
-    left = common.single(session.call(api.group.status(name)))["node"] if session.waits and not node else None
+    left = common.single(session.call(api.group.status(name)))["node"]
     session.change(api.group.move(name, node or moving.ready_target(session, name)))
     if session.waits:
-        return _wait_until_online(session, name, limit_s, target=node, source=left)
-    return common.wait_and_show(session, "group move", name, limit_s)
+        return _wait_until_online(session, name, limit_s, target=node, source=None if node else left)
+    screen = common.wait_and_show(session, "group move", name, limit_s)
+    if screen.status or session.whatif or screen.data[0]["node"] != left:
+        return screen
+    target = common.single(session.call(api.node.status(node)))["name"] if node else None
+    if target == left:
+        return screen
+    reason = moving.misplaced(screen.data[0], target=target, source=left)  # The move has turned back.
+    return common.with_outcome(WaitState.FAILED, reason, screen)
 
 
 def _wait_until_online(

@@ -122,7 +122,7 @@ def test_a_move_whose_last_save_fails_turns_back(cluster: Cluster) -> None:
     cluster.command("res", "Grows", "/addcheckpoints:/run/grows.dat")
     cluster.command("group", "GROWS", f"/online:{first.name}", "/wait:60")
 
-    moved = first.cluster("group", "GROWS", f"/moveto:{second.name}", "/wait:60")
+    moved = first.cluster("group", "GROWS", f"/moveto:{second.name}")
 
     assert (moved.returncode != 0, "grows.dat is not saved" in moved.stdout + moved.stderr) == (True, True), moved
     assert cluster.query("group", "GROWS", on=first)[0]["node"] == first.name
