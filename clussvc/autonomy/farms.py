@@ -1,4 +1,9 @@
-"""Load-balanced farms without quorum: whose heartbeats count."""
+"""Load-balanced farms without quorum: whose heartbeats count.
+
+The hosts of a farm do not take a down node for dead, since it may only be cut off from the cluster network. They ignore
+its heartbeats once it is stopped or evicted. A host without quorum ignores nobody, or it would form a second farm
+beside a host that was added since.
+"""
 
 from __future__ import annotations
 

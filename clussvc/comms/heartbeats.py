@@ -11,6 +11,10 @@ In a large cluster each peer gets its own short heartbeat by unicast instead (do
 
 The tag is a message authentication code (SipHash, not HMAC) under a shared secret, and sequence numbers defeat a
 replay attack. Several internal networks give redundant links, like Corosync's redundant rings.
+
+Short heartbeats are as safe as full ones. A lease rests only on the report about the receiver, which is the same in
+both forms. The other reports are a subset of the full form's, and leaving out evidence cannot make a declaration
+earlier.
 """
 
 from __future__ import annotations

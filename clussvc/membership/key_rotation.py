@@ -2,6 +2,10 @@
 
 No node takes a step until all have taken the previous one. Any node may drive a rotation, several may do so at once,
 and one may continue where another stopped. See docs/decisions/interfaces.md.
+
+Every node must take part, since an absent one would have only the retired keys. Keys never pass through the log, which
+is copied to disks and snapshots. Whoever holds an old authority key can create any certificate, so from the first
+rotation on only certificates that the log has recorded are accepted.
 """
 
 from __future__ import annotations

@@ -4,6 +4,12 @@ The coordinator calls these functions after every heartbeat and log entry. The r
 the log refuses any that have become stale.
 
 Regroup is MSCS's name for the membership protocol (view change) that handles a node failure or a node join.
+
+The heartbeats of a restarted service interrupt the silence that R3 measures. If it never finished cleaning up, its old
+incarnation would stay up for ever. A newer boot number proves only that the old process is gone. A starting service
+therefore fences itself unless it finishes the cleanup within 10 s. After it has sent heartbeats for that time plus
+lease plus budget, its old incarnation can be declared down. With ``self_fence`` set to ``none``, nothing stops what
+could not be cleaned up. This rule does not catch a service that restarts more often than every 10 s.
 """
 
 from __future__ import annotations

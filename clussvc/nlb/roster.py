@@ -2,6 +2,9 @@
 
 A host that is cut off from the cluster network learns from it that it was stopped, evicted or replaced. It lists node
 ids, because a replacement has the same name and host id as the machine that it replaces.
+
+The roster carries its log position. Merely ignoring a host would last only as long as the others have quorum, and could
+not tell a replaced machine from its replacement.
 """
 
 from __future__ import annotations

@@ -4,7 +4,10 @@ A file has a text header and a binary payload. The header holds a random file ke
 derives from the passphrase, and ends with a MAC. The payload is a nonce and a series of ChaCha20-Poly1305 chunks. Each
 chunk's nonce has its number and marks the last one, so a truncated file is detected.
 
-docs/decisions/resource-types.md explains why the library pyrage is not used.
+This module does not use a library for the format. ``pyrage`` 1.4.0 has no setting for scrypt's work factor, and derives
+it and its limit from a timing at each call. After a pause of 0.3 s at that moment, it refused an intact file, and
+encrypted 64 times more weakly. It also aborts the process when memory is short, and has one exception class for a wrong
+passphrase and a damaged file.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Clone check: keeps a copy of a running node from starting (docs/decisions/replicated-log.md).
 
 A detected clone is marked in its data directory, so that it does not take the node's place when the original reboots.
+
+Machine ids are copied with the disk. After a reboot the service therefore broadcasts an Ethernet frame, and exits if a
+service of the same node answers. Peers ignore a newer boot until the known one has fallen silent.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 The first step stores the new values, and pins the old ones on the instances. Its undo is the whole revert. See
 docs/decisions/operations.md.
+
+- **Checks run on request**, because the last periodic result may be a whole interval old.
+- **A file removes only what a file has set**, so secrets that were set by command survive.
+- **A lost node does not stop the deployment**, since it says nothing about the release.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ round trip to each other, by any path, therefore see the same members and conver
 those that have none.
 
 To its receiver, a relayed heartbeat is a delayed or duplicated one, so relaying does not affect the safety rules.
+
+Excluding a host instead would need a second agreement. Heartbeats never take the cluster network, which would keep a
+host serving whose port cannot send.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A learner counts for no election, commit or leader lease, so adding or losing one needs no agreement. The leader passes
 it to the library as a read-only node.
+
+A learner never campaigns, or two learners could each form a majority with a different member. It makes no witness
+decision, or a fault of its links could cost a voter its vote.
 """
 
 from __future__ import annotations

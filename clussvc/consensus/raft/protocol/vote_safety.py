@@ -3,6 +3,23 @@
 Such a node's votes and acknowledgements, and the leases based on them, are void (docs/decisions/replicated-log.md). So
 that leaders of every release respect this, the node never acknowledges entries: its replies only give the index to
 continue from.
+
+The time without a vote ends in one of two ways, and the node then votes only in terms later than any that it has
+learned of.
+
+**It reads its own admission under its current boot.** Let node X be reverted at time f. Its admission E was proposed
+after f by leader L in term T, and confirmed by a majority Q without X. Any majority that includes X shares another node
+y with Q.
+
+- Suppose that X confirmed an entry e of term t before f, and that a majority with X holds e. If t > T, y would not have
+  confirmed E. If t = T, L wrote e before E. If t < T, L has e as in Raft, because any vote of X for L was cast before
+  f. So e precedes E, and X has it again.
+- Suppose that X voted for C in term t before f. If t <= T, X does not vote in t again. If t > T, C needs the vote of
+  some y, which refuses because C's log lacks E. The lost vote elects nobody.
+
+**There is no leader, and every member has reported how far its log goes.** X may then vote for the newest log, which
+has every committed entry that any node still has. It counts again once its own log is as long. Every former candidate
+has reported its term.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 A check costs a few file reads, whereas a query to systemd costs a new process and time in PID 1, which the whole
 machine waits for. It also works while systemd is busy.
+
+A unit's ``ExecStop`` is disabled during a suspension, because ``redis-cli -h ADDRESS shutdown`` would hit the new
+owner. Units with ``ExecStopPost`` or without a main process are terminated instead of suspended, because their commands
+may undo something outside the unit.
 """
 
 from __future__ import annotations

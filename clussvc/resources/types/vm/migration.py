@@ -4,6 +4,13 @@ The two sides communicate through the replicated log, in a secret property: ``aw
 ``sent EPOCH KEY``. Each receiving QEMU has a new key, which also encrypts the memory in transit. Its random part is
 followed by a digest of the receiver's virtual hardware, which the sender compares with its own. Release 0.2.0 treats
 the whole key as opaque.
+
+Memory that is older than the disk would destroy the guest's file systems. The new owner therefore boots the guest
+instead of resuming it, unless both of these hold:
+
+- **The log shows that the sender has finished this migration.** The receiver may have everything while the sender,
+  which missed the final reply, has let the guest continue.
+- **The epoch has grown by exactly one.** Otherwise another node may have booted the guest in between.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 ``nsupdate`` queries the given server for the zone's SOA record, and authenticates to ``DNS/`` plus the primary server
 in that record. A domain controller names itself there. Queries are not signed, so verifying records needs no ticket.
 See docs/decisions/network-services.md.
+
+``kinit`` and ``nsupdate`` sign the updates, as processes of the resource. dnspython's GSS-TSIG needs a library without
+Linux wheels, and would wait for the domain controller inside the monitor.
 """
 
 from __future__ import annotations
