@@ -63,7 +63,7 @@ def _common_value(one: Assigned, definition: PropertyDef) -> PropertyValue:
     """Raises ValueError with a message for the user."""
     if definition.form == "profile" and units.is_duration(one.text) and parse_profile(one.text) is None:
         return f"{units.parse(one.text, 'ms')}ms"
-    if definition.form in ("flag", "fencing"):
+    if definition.form == "flag":
         one = _as_flag(one, FLAGS | DESIRED_STATES if definition.attribute == "persistent_state" else FLAGS)
     return _value(_in_stored_unit(one, units.COMMON.get(definition.name.casefold(), units.PLAIN)), definition.kind)
 

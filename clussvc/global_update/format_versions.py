@@ -174,7 +174,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         "witness_credential",
         "api_tokens",
         "token_groups",
-        *("self_fencing", "fencing_waived"),
+        "self_fencing",
         "patch_scheduled_ms",
         "outage_reported_ms",
         "certificate_expiry_ms",

@@ -22,7 +22,6 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, RELOAD_DUE, code_in
 from clussvc.model.resources.deployments import Revision, RolloutMark
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.resource_type import RegisteredType, TypeFault
@@ -663,8 +662,6 @@ class Config:
     """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
     confirmed that it is down.
     """
-    fencing_waived: bool = False
-    """An administrator has set FencingRequired=0 since functional level 5, so not even unprotected disks wait."""
     fencing_delay_s: int = 5
     """How long a node must be unreachable before it is fenced."""
     fencing_tie_breaker: bool = False
@@ -743,12 +740,6 @@ class Config:
     def all_stopping(self) -> bool:
         """Whether every node that is up is stopping, as in a shutdown of the whole cluster."""
         return all(node.stopping for node in self.nodes.values() if node.up)
-
-    @property
-    def fencing_setting(self) -> bool | str:
-        """The value of FencingRequired: a flag, or ``auto``."""
-        is_set = self.fencing_required or self.fencing_waived or self.level < FENCE_WAIT_LEVEL
-        return self.fencing_required if is_set else "auto"
 
     @property
     def fencing_breaks_ties(self) -> bool:

@@ -59,10 +59,9 @@ PROPERTY_NAME_LENGTH_MAX = 255
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
 
-StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag", "paths", "fencing"]
+StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile", "auto-flag", "paths"]
 """How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, as seconds with -1 for
-``auto`` and -2 for ``measured``, as a Timing, as one of the strings ``0``, ``1`` and ``auto``, as absolute paths, or
-as two flags that stand for 0, 1 and ``auto``.
+``auto`` and -2 for ``measured``, as a Timing, as one of the strings ``0``, ``1`` and ``auto``, or as absolute paths.
 """
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
@@ -196,15 +195,11 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         "dynamic_votes",
         "1: nodes that are down or stopping lose their vote until they are up, and the number of votes is kept odd.",
     ),
-    PropertyDef(
-        name="FencingRequired",
-        kind="D",
-        attribute="fencing_setting",
-        default="auto",
-        maximum=1,
-        form="fencing",
-        doc="auto: groups with unprotected disks fail over only after their silent owner was fenced. 1: so do all"
-        " groups of a node with fence devices. 0: only resources with their own FencingRequired=1 wait.",
+    _flag(
+        "FencingRequired",
+        "fencing_required",
+        "1: an unreachable node with fence devices counts as down only after it was fenced or confirmed to be down."
+        " 0: only groups with unprotected disks wait for that.",
     ),
     PropertyDef(
         name="FencingDelay",
@@ -721,8 +716,6 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
 
     A number may be given as decimal or 0x text, and -1 equals 4294967295. A single string is accepted as a list of one.
     """
-    if definition.form == "fencing" and str(value).strip().lower() == "auto":
-        return "auto"
     if definition.kind == "D":
         return _convert_number(definition, value)
     if definition.form == "delay":
@@ -763,8 +756,6 @@ def default_at_level(definition: PropertyDef, level: int) -> PropertyValue:
     """Return the value that ``/usedefault`` sets. Earlier functional levels lack some of today's defaults."""
     if definition.form == "delay" and level < STARTS_LEVEL:
         return "0"
-    if definition.form == "fencing" and level < FENCE_WAIT_LEVEL:
-        return 0
     return "lan" if definition.form == "profile" and level < 2 else definition.default
 
 
@@ -800,7 +791,7 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
         if definition.level >= 2 and definition.attribute.endswith("_s"):  # Its released refusal has the unit.
             return BadValue(reason=f"{number} is outside {_range_of(definition)}{_UNIT_NAMES['s']}")
         return _outside_range(definition, number)
-    return bool(number) if definition.form in ("flag", "fencing") else number
+    return bool(number) if definition.form == "flag" else number
 
 
 def _outside_range(definition: PropertyDef, number: int) -> BadValue:
@@ -912,15 +903,9 @@ def common_changes(
             stored = profile_at_level(value, level)
         if known.form == "delay" and value is not None:
             stored = _convert_delay(known, value, level)
-        if known.form == "fencing" and value is not None and level < FENCE_WAIT_LEVEL:
-            stored = _convert_number(known, value)
         if isinstance(stored, BadValue):
             return bad_property(owner, known.name, stored.reason)
-        if known.form == "fencing":
-            changes["fencing_required"] = stored is True
-            changes["fencing_waived"] = stored is False and level >= FENCE_WAIT_LEVEL
-        else:
-            changes[known.attribute] = stored
+        changes[known.attribute] = stored
     return changes
 
 

@@ -158,9 +158,8 @@ class ResourceHandle:
         self.spec = spec
         self._disk_protection = ""
         """A report that waits for the functional level that can store it."""
-        self._run_dir = run_folder
         self._sink, self._gate, self._spawner, self._pool = sink, gate, spawner, pool
-        self._undo_log, self._outputs, self._cgroups = undo_log, outputs, cgroups
+        self._run_dir, self._undo_log, self._outputs, self._cgroups = run_folder, undo_log, outputs, cgroups
         self._resource_log = outputs.logs.log_of(spec.resource)
         self.has_spawned = False
         """Whether this handle has ever started or taken over a process."""

@@ -29,7 +29,7 @@ def may_wait(config: Config, resource: Resource) -> bool:
     """Return whether the resource can wait for a fence at all: it fails over, and nobody has accepted the risk."""
     if config.level < FENCE_WAIT_LEVEL or resource.instance_of is not None or config.groups[resource.group].parallel:
         return False
-    return resource.fencing_required == "1" or (resource.fencing_required == "auto" and not config.fencing_waived)
+    return resource.fencing_required != "0"
 
 
 def needs_fence(config: Config, resource: Resource) -> bool:

@@ -124,8 +124,8 @@ def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]
 
 def common_field(known: PropertyDef) -> Field:
     """Describe a common property."""
-    if names := ("auto", 0, 1) if known.form == "fencing" else known.choices:
-        choices = tuple((each, str(each)) for each in names)
+    if known.choices:
+        choices = tuple((each, each) for each in known.choices)
         made = Field(name=known.name, control="choice", help=known.doc, default=known.default, choices=choices)
     else:
         made = _field(known.name, known.kind, known.doc, known.default, known.maximum)

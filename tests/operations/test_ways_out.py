@@ -11,8 +11,10 @@ from clussvc.admin.roles import Role
 from clussvc.api.support.arguments import assigned
 from clussvc.diagnostics.rules.operation_problems import stalled_operations
 from clussvc.diagnostics.snapshot import Snapshot
+from clussvc.global_update.result import with_resources
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import running
+from clussvc.model.states import ResourceState
 from clussvc.operations.cluster import Failed, Interrupted
 from clussvc.operations.stall import STALLED_AFTER_MS, last_progress_ms, stamped
 from tests.operations.harness import cancel
@@ -59,8 +61,11 @@ def test_an_operation_can_be_abandoned_at_every_version_of_its_record(scenario):
     assert versions
 
 
-def run_while_nodes_hang(world, position):
-    """From that step on, no start, stop or move finishes. Follow the advice of status; return it, and the row."""
+def run_while_nodes_hang(world, position, pending=""):
+    """From that step on, no start, stop or move finishes. Follow the advice of status; return it, and the row.
+
+    The resource ``pending`` is still starting by then.
+    """
     number = world.send(world.start())["number"]
     world.access.wait_for_index = lambda index, timeout_ms: False
     problems = []
@@ -71,6 +76,10 @@ def run_while_nodes_hang(world, position):
         if driver._operation.progress.position >= position:
             world.access.hold = True
             driver.shortest_sleep_s = 120
+            if pending:
+                config = world.access.config()
+                starting = replace(config.resource_named(pending), state=ResourceState.ONLINE_PENDING)
+                world.access._config = with_resources(config, [starting])
         for problem in stalled(world, driver.wall_ms()) if is_before else ():
             command = problem.next_action.command
             if not problems or problems[-1].since_ms != problem.since_ms:
@@ -95,10 +104,9 @@ def test_an_operation_on_hanging_nodes_ends_or_is_reported_with_a_way_out(scenar
 
 def test_a_replica_that_never_clones_is_named_and_does_not_keep_the_locks():
     world = mariadb.MariaDBAdoption()
-    world.access.failing = {"DB Replica#3"}  # It is not online before the last step, which starts it again.
     last_step = len(world.send(api.operation.preview(world.start()))["steps"]) - 1
 
-    (problem,), row = run_while_nodes_hang(world, last_step)
+    (problem,), row = run_while_nodes_hang(world, last_step, pending="DB Replica#3")
 
     assert "Waiting for" in problem.cause
     assert problem.next_step.endswith("cluster operation abandon 1 --dry-run")

@@ -297,7 +297,7 @@ class InvariantChecker:
 
     def _check_fenced(self, machine: ObservedMachine, config: Config, disk: Resource) -> None:
         """Check that no other machine has an unprotected disk, whatever its excuse."""
-        if config.level < 5 or config.fencing_waived or disk.fencing_required == "0" or disk.disk_protection:
+        if config.level < 5 or disk.fencing_required == "0" or disk.disk_protection:
             return
         self.counts["disk starts"] += 1
         for other in self._machines():

@@ -125,8 +125,6 @@ def _common(definition: PropertyDef) -> Plain:
         value = _flag(*(DESIRED_STATES if definition.name == layout.WISH else ()))
     elif definition.form == "auto-flag":
         value = _flag(*definition.choices)
-    elif definition.form == "fencing":
-        value = _flag("auto")
     elif definition.choices:
         value = {"enum": [*definition.choices, None]}
     elif definition.name.casefold() in AMOUNTS:

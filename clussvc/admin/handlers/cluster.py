@@ -211,11 +211,6 @@ class ClusterHandler(Handler):
             raise_if_refused(quorum_checks.timing_refusal(self.access, preview.config.timing))
             if preview.config.fencing_required and "fencingrequired" in map(str.casefold, update.common):
                 self.notes += requirement_warnings(preview.config)
-            if preview.config.fencing_waived and not self.config.fencing_waived:
-                self.notes.append(
-                    "With FencingRequired=0, not even an unprotected disk waits for a fence, so a machine that resumes "
-                    "can damage it. The default is FencingRequired=auto."
-                )
             self.notes += stranded_notes(self.config, preview.config)
             if preview.config.fencing_tie_breaker and not self.config.fencing_tie_breaker:
                 raise_if_refused(power_refusal(self.access, self.config.fence_devices.values()))

@@ -14,13 +14,12 @@ from typing import Any, Final
 import msgspec
 
 from clussvc.admin.document import BadDocument, checked, with_secrets
-from clussvc.admin.document.layout import CLUSTER, RESOURCES, WISH, Plain
+from clussvc.admin.document.layout import RESOURCES, WISH, Plain
 from clussvc.admin.document.notes import ignored_values
 from clussvc.admin.restore.differences import fixed_settings, reset_later_values, unrestored_settings
 from clussvc.api.requests import Change
 from clussvc.global_update.object_values import NODE, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.user_input.phrases import abbreviated
 
 IDENTIFIERS: Final = "identifiers"
@@ -33,11 +32,7 @@ KEPT_SHOWN_MAX: Final = 10
 def document_of_backup(config: Config) -> Plain:
     """Return the document that ``cluster /restore:FILE`` applies."""
     names = {kind: {each.id: each.name for each in objects} for kind, objects in _renamable(config).items()}
-    document = with_secrets(config)
-    if config.level < FENCE_WAIT_LEVEL and not config.fencing_required:
-        # That level stored its default as 0, which would now stop unprotected disks from waiting for the fence.
-        document[CLUSTER]["FencingRequired"] = None
-    return {**document, IDENTIFIERS: names | {FIXED: fixed_settings(config)}}
+    return {**with_secrets(config), IDENTIFIERS: names | {FIXED: fixed_settings(config)}}
 
 
 def _renamable(config: Config) -> Mapping[str, list[Any]]:

@@ -9,7 +9,7 @@ owners are committed in one log entry.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -91,8 +91,7 @@ def coordinate(
     failed = regroup.declare_down(config, table, excluded, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
     members: list[Update] = [
         *fenced,
-        *end_fence_waits(config, table, now_ms),
-        *(with_doubt(config, table, _with_health_fault(down, table, unfit), now_ms) for down in failed),
+        *_failures(config, table, failed, unfit, now_ms),
         *regroup.settled(config, table, node=node, announced_version=reported_version),
         *(each for each in admitted if each.node == node or each.node not in unfit),
     ]
@@ -117,6 +116,15 @@ def coordinate(
         add_log_members=votes.add_log_members,
         remove_log_members=votes.remove_log_members,
     )
+
+
+def _failures(
+    config: Config, table: HeartbeatTable, failed: Iterable[NodeDown], unfit: Mapping[NodeId, str], now_ms: int
+) -> Iterator[Update]:
+    """Yield the ends of waits for a fence, and then the new node failures with what is known about them."""
+    yield from end_fence_waits(config, table, now_ms)
+    for down in failed:
+        yield with_doubt(config, table, _with_health_fault(down, table, unfit), now_ms)
 
 
 def _with_health_fault(down: NodeDown, table: HeartbeatTable, unfit: Mapping[NodeId, str]) -> NodeDown:

@@ -14,6 +14,8 @@ from xml.etree.ElementTree import Element
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned, assigned
+from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.ocf_agents import agent_type
 from clussvc.model.security.secrets import is_secret_parameter, masked_value
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from cluster_cli.importers.pacemaker.cib import Cib, is_true, score_of, time_ms
@@ -151,12 +153,19 @@ def _translate_properties(cib: Cib, plan: ImportPlan) -> None:
         plan.untranslated.append("priority-fencing-delay: quorum decides which side of a partition survives")
 
 
+def _accept_unfenced_disks(plan: ImportPlan) -> None:
+    """Carry over the choice to mount file systems without fencing. They would otherwise be refused."""
+    disks = [resource for resource in plan.resources if agent_type(resource.private) == "Filesystem"]
+    if disks and plan.level >= FENCE_WAIT_LEVEL:
+        for disk in disks:
+            disk.common["FencingRequired"] = "0"
+        plan.fence_notes.append("Each Filesystem gets FencingRequired=0, so a machine that resumes can damage it.")
+
+
 def _translate_policy(cib: Cib, plan: ImportPlan, nodes: Sequence[str]) -> None:
     if not is_true(_property(cib, "enabled", "true")):
-        plan.fence_notes += [
-            "stonith-enabled is false, which corresponds to FencingRequired=0. Without that setting or fence devices,",
-            "a Filesystem on a shared disk is refused.",
-        ]
+        plan.fence_notes.append("stonith-enabled is false, which corresponds to clussvc's default, FencingRequired=0.")
+        _accept_unfenced_disks(plan)
         plan.fence_commands.clear()
     else:
         plan.fence_notes += [

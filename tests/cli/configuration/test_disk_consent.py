@@ -1,16 +1,12 @@
 """A new disk that nothing protects needs fence devices or consent, on every route."""
 
 import shlex
-from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.document.planner import changes_to
-from clussvc.admin.restore.restoring import document_of_backup, fit_to_cluster
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.updates import CreateFenceDevice, Overlap, ReportOverlaps
 from clussvc.model.ids import FenceDeviceId, NodeId
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
 from tests.cli.fake_access import FakeAccess
 from tests.operations.harness import run_command
 
@@ -85,7 +81,7 @@ def test_export_and_apply_keep_the_consent(access, cluster, tmp_path):
 
     assert "FencingRequired=0" in cluster(f"config apply {without} --force", status=1)
     cluster(f"config apply {with_consent} --force")
-    assert ("0", "auto") == (access.config().resource_named("Data").fencing_required, access.config().fencing_setting)
+    assert "0" == access.config().resource_named("Data").fencing_required
 
 
 def test_fence_devices_replace_the_consent_and_their_loss_is_noted(access, cluster):
@@ -96,15 +92,12 @@ def test_fence_devices_replace_the_consent_and_their_loss_is_noted(access, clust
     assert "do not fail over by themselves" in cluster("fence delete PDU2 --force")
 
 
-@pytest.mark.parametrize(("value", "setting"), [("0", False), ("yes", True), ("auto", "auto")])
-def test_the_clusters_setting(access, cluster, value, setting):
+def test_the_clusters_setting_is_no_consent(cluster):
+    """Every export of 0.5.0 has this value, although nobody chose it."""
     cluster("config set FencingRequired=1")
-    cluster(f"config set FencingRequired={value}")
-    assert setting == access.config().fencing_setting
+    cluster("config set FencingRequired=0")
 
-    cluster(DISK, status=setting is not False)
-    cluster("config unset FencingRequired")
-    assert "auto" == access.config().fencing_setting
+    assert "FencingRequired=0" in cluster(DISK, status=1)
 
 
 def test_the_command_that_status_names_clears_an_overlap(access, cluster):
@@ -115,10 +108,3 @@ def test_the_command_that_status_names_clears_an_overlap(access, cluster):
     assert "cluster group clear-failures G" in cluster("status")
     cluster("group clear-failures G")
     assert "two nodes" not in cluster("status")
-
-
-def test_a_backup_from_before_the_upgrade_does_not_end_the_waits(access):
-    backup = document_of_backup(replace(access.config(), level=FENCE_WAIT_LEVEL - 1))
-    document, _ = fit_to_cluster(access.config(), backup)
-
-    assert [] == changes_to(access.config(), document, prune=False)

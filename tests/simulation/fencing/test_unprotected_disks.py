@@ -121,10 +121,9 @@ def test_a_node_that_reports_its_release_needs_no_fence(world: World) -> None:
     "update",
     [
         updates.SetResourceProperties(resource=DISK, common={"FencingRequired": "0"}),
-        updates.SetClusterProperties(common={"FencingRequired": 0}),
         updates.SetResourceWarning(resource=DISK, node=N1, key=PROTECTION_KEY, text=PROTECTED),
     ],
-    ids=["consent", "cluster", "reservation"],
+    ids=["consent", "reservation"],
 )
 def test_a_disk_that_is_protected_or_accepted_does_not_wait(world: World, update: updates.Update) -> None:
     assert world.do(update) is None

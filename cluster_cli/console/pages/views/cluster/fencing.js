@@ -42,19 +42,12 @@ function deviceActions(device, nodes, local) {
   ];
 }
 
-const POLICIES = {
-  auto: "Groups with unprotected disks fail over only after their unreachable node was fenced. The others do not wait.",
-  0: "Fencing is not required: the groups of an unreachable node fail over once its lease has expired.",
-  1: "Fencing is required: the groups of an unreachable node with fence devices fail over only after it was fenced.",
-};
-
-function policy(setting) {
-  const text = POLICIES[setting];
-  const label = setting === 1 ? "Stop requiring fencing" : "Require fencing";
-  const change = setting === 1
-    ? command("config unset", { property: "FencingRequired" })
-    : command("config set", { settings: "FencingRequired=1" });
-  const { run } = entry("Apply", "", label, change);
+function policy(isRequired) {
+  const text = isRequired
+    ? "Fencing is required: the groups of an unreachable node with fence devices fail over only after it was fenced."
+    : "Fencing is not required: only groups with unprotected disks wait until an unreachable node was fenced.";
+  const label = isRequired ? "Stop requiring fencing" : "Require fencing";
+  const { run } = entry("Apply", "", label, command("config set", { settings: `FencingRequired=${+!isRequired}` }));
   return h("div.setting", h("p", text), may("administrator") && button(label, run));
 }
 
@@ -66,7 +59,7 @@ function waitingNode({ name }) {
 }
 
 // `nodes` come from nodesOf(), and `local` is the node that serves the console.
-export function fencingCard(devices, nodes, local, setting) {
+export function fencingCard(devices, nodes, local, isRequired) {
   const line = (device) => [
     [fenceDeviceName(device), h("div.muted", h("bdi", device.description))],
     nodeLink(device.node),
@@ -81,7 +74,7 @@ export function fencingCard(devices, nodes, local, setting) {
   const empty = "There is no fence device. With one, the cluster can power off a node that hangs.";
   return cardWith(
     { title: "Fencing", actions: may("administrator") && add, flush: true },
-    h("div.card-summary", nodes.filter((each) => each.unreachable).map(waitingNode), policy(setting)),
+    h("div.card-summary", nodes.filter((each) => each.unreachable).map(waitingNode), policy(isRequired)),
     table(["Device", "Node", "Agent", "Action", "Order", ""], devices.map(line), { empty }),
     devices.length > 0 && without.length > 0 && h("p.card-footer", `Without a fence device: ${without.join(", ")}.`),
   );

@@ -126,8 +126,8 @@ async function toleranceCard({ cluster }) {
 
 async function fencing({ cluster, health }) {
   const [devices, properties] = await Promise.all([query("Fence", "status"), query("Cluster", "properties")]);
-  const setting = properties.find((each) => each.name === "FencingRequired")?.value ?? 0;
-  return fencingCard(devices, nodesOf(health), cluster.node, setting);
+  const isRequired = Boolean(properties.find((each) => each.name === "FencingRequired")?.value);
+  return fencingCard(devices, nodesOf(health), cluster.node, isRequired);
 }
 
 export function quorum(state) {
