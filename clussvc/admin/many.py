@@ -14,8 +14,8 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from clussvc.admin.checks.change_effects import problem_notes
-from clussvc.admin.checks.disks import OVERLAPS_TOPIC, second_user_refusal
-from clussvc.admin.checks.unprotected_disks import consent_refusal
+from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC, second_user_refusal
+from clussvc.admin.checks.storage.unprotected_disks import consent_refusal
 from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX

@@ -23,7 +23,7 @@ from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import bare_reason
 from clussvc.model.problems import Problem, Subject
-from clussvc.model.resources.data_risks import DATA_LOST
+from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.nlb.farm_state import farms

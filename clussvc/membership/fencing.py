@@ -56,7 +56,7 @@ from clussvc.membership.regroup import (
 )
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.states import NodePhase
 from clussvc.recovery.fencing import patience_ms
 from clussvc.resource_manager.unprotected_disks import groups_awaiting_fence

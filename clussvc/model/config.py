@@ -455,7 +455,7 @@ class Resource:
     required_mounts: tuple[str, ...] = ()
     fencing_required: str = "auto"
     disk_protection: str = ""
-    """What it last reported about its present disks; see :mod:`clussvc.model.resources.disk_protection`."""
+    """What it last reported about its present disks; see :mod:`clussvc.model.resources.data.disk_protection`."""
     alternatives: tuple[tuple[ResourceId, ...], ...] = ()
     """Alternative sets of dependencies, of which one must be fully online. A dependency that is in no set is always
     required.

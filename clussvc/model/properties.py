@@ -32,7 +32,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
 from clussvc.model.security.secrets import SECRET_PROPERTIES

@@ -25,7 +25,7 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
-from clussvc.model.resources.checkpoint_size import checkpoint_size
+from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.monitor.displaced_files import DisplacedFiles, with_entry
 from clussvc.monitor.resource_slot import ResourceSlot
 

@@ -49,7 +49,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
     WarningChanged,
 )
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import NOT_FINISHED, WAITING_FOR
 from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
 from clussvc.model.states import StateChangeReason

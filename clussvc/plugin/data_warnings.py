@@ -1,6 +1,6 @@
 """The keys for ``Resource.raise_warning`` under which status reports the problems that all databases share."""
 
-from clussvc.model.resources.data_warnings import (
+from clussvc.model.resources.data.data_warnings import (
     CANNOT_COMMIT,
     KEYLESS_TABLES,
     SETTING_CHANGED,

@@ -17,7 +17,7 @@ from clussvc.model.config import Checkpoint, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import CheckpointSpec
-from clussvc.model.resources.checkpoint_size import checkpoint_size
+from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 
 PATH_LENGTH_MAX: Final = 1_000

@@ -7,7 +7,7 @@
 | by a move that began before the warning | it returns | it returns |
 | by a failure, or the stop of the node | it moves | it waits for that node |
 
-Whenever it does move, the warning becomes a ``data-lost`` warning (:mod:`clussvc.global_update.apply.data_risks`).
+Whenever it does move, the warning becomes a ``data-lost`` warning (:mod:`clussvc.global_update.apply.replicas.data_risks`).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from __future__ import annotations
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.conditions import code_in
-from clussvc.model.resources.data_risks import DATA_LOST, RISK_CODES, STOP_LOSES_DATA
+from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES, STOP_LOSES_DATA
 from clussvc.model.states import MoveCause
 from clussvc.resource_manager.known_types import type_of
 

@@ -11,7 +11,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, UNPROTECTED
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, UNPROTECTED
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.known_types import type_of

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage import scsi
 from clussvc.linux.storage.multipath import maps
 from clussvc.linux.storage.multipath.gate import PathGate, path_problem
 from clussvc.linux.storage.multipath.paths import ScsiPath
+from clussvc.linux.storage.protocols import scsi
 from clussvc.linux.storage.reserved_disks import key_of, reports_reservations
 from clussvc.model.monitor_messages import MonitorDied, ResourceReported, ResourceSpec, TakeOffline
 from clussvc.model.states import ResourceState

@@ -31,8 +31,8 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.operations import Lock, find_holder
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
-from clussvc.model.resources.data_risks import DATA_LOST, RISK_CODES
-from clussvc.model.resources.data_warnings import CANNOT_COMMIT, DATA_CODES
+from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES
+from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, DATA_CODES
 from clussvc.model.resources.failures import (
     IGNORED_FAILURE,
     NodeFailure,

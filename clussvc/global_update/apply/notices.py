@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.compat.details import pending_properties
-from clussvc.global_update.apply.data_risks import lasting_warnings, with_optional_move
+from clussvc.global_update.apply.replicas.data_risks import lasting_warnings, with_optional_move
 from clussvc.global_update.apply.states import set_ignored_failure
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_resource, with_resources
@@ -30,8 +30,8 @@ from clussvc.model.resources.conditions import (
     code_in,
     reload_due_key,
 )
-from clussvc.model.resources.data_risks import DATA_LOST, DATA_LOST_LEVEL
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
+from clussvc.model.resources.data.data_risks import DATA_LOST, DATA_LOST_LEVEL
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState

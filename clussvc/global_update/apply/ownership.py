@@ -13,7 +13,7 @@ from dataclasses import replace
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import named
 from clussvc.global_update.apply.constraints import stopping_event
-from clussvc.global_update.apply.data_risks import record_losses, with_checked_target
+from clussvc.global_update.apply.replicas.data_risks import record_losses, with_checked_target
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.refusals import instance_required
 from clussvc.global_update.result import (

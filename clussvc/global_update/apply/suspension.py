@@ -17,7 +17,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.starts import STARTS_LEVEL
 
 

@@ -23,7 +23,7 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import Projection, kept_without_quorum
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.resources.data_risks import DATA_LOST
+from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.resource_manager.data_risks import move_risks, stop_risks
 from clussvc.resource_manager.dependency import blocked_by
 from clussvc.resource_manager.paths.implied import (

@@ -45,7 +45,7 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.messages import bare_reason
 from clussvc.model.reports import Report
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
 from clussvc.quorum.non_voters import is_non_voter

@@ -12,9 +12,9 @@ import struct
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.storage import nvme, scsi, scsi_generic
+from clussvc.linux.storage.protocols import nvme, scsi, scsi_generic
+from clussvc.linux.storage.protocols.scsi_generic import COMMAND_TIMEOUT_MS, Ioctl, ioctl_status
 from clussvc.linux.storage.retries import Retries
-from clussvc.linux.storage.scsi_generic import COMMAND_TIMEOUT_MS, Ioctl, ioctl_status
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 

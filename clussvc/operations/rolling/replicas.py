@@ -11,7 +11,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.model.resources.data_risks import DATA_LOST
+from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.rolling.instances import Instance, instances_of

@@ -9,8 +9,8 @@ from __future__ import annotations
 import errno
 import os
 
+from clussvc.linux.storage.protocols.scsi_generic import Ioctl
 from clussvc.linux.storage.reservations import Reservations
-from clussvc.linux.storage.scsi_generic import Ioctl
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.discovery import examine

@@ -24,7 +24,7 @@ from typing import Any, Final
 import structlog
 
 from clussvc.linux.host.distribution import detect
-from clussvc.linux.storage import scsi
+from clussvc.linux.storage.protocols import scsi
 from clussvc.linux.storage.retries import Retries
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants

@@ -15,10 +15,10 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final, TypeVar
 
-from clussvc.linux.storage import scsi
 from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, is_idle
 from clussvc.linux.storage.multipath.registration import is_registered, preempt
+from clussvc.linux.storage.protocols import scsi
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.block_device import ExclusiveDevice

@@ -20,7 +20,7 @@ from contextlib import closing
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import codec
-from clussvc.admin.checks.disks import OVERLAPS_TOPIC
+from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC
 from clussvc.consensus.disk.device_worker import check_identity
 from clussvc.linux.storage.disk_names import DiskNames
 from clussvc.linux.threads import in_thread

@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned, assigned
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.ocf_agents import agent_type
 from clussvc.model.security.secrets import is_secret_parameter, masked_value
 from clussvc.model.user_input.pacemaker_durations import duration_ms

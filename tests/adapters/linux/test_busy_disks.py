@@ -9,10 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.linux.storage import reserved_disks, retries, scsi
+from clussvc.linux.storage import reserved_disks, retries
+from clussvc.linux.storage.protocols import scsi
+from clussvc.linux.storage.protocols.scsi_generic import SG_IO, ScsiCommand
 from clussvc.linux.storage.reservations import NVME_ID, PREEMPT_ABORT, Reservations
 from clussvc.linux.storage.reserved_disks import confirm, holds, take_over
-from clussvc.linux.storage.scsi_generic import SG_IO, ScsiCommand
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.disk import layers
 from tests.adapters.linux.test_reserved_disks import MINE, OTHER_NODE, seen_by

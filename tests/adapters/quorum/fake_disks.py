@@ -12,6 +12,7 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import Literal
 
+from clussvc.linux.storage.protocols.scsi_generic import SG_IO, Ioctl, ScsiCommand
 from clussvc.linux.storage.reservations import (
     CLEAR,
     NVME_ID,
@@ -23,7 +24,6 @@ from clussvc.linux.storage.reservations import (
     RESERVE,
     NvmeCommand,
 )
-from clussvc.linux.storage.scsi_generic import SG_IO, Ioctl, ScsiCommand
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.block_device import BlockDevice

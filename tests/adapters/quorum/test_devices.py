@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from clussvc.consensus.disk.device_worker import DeviceWorker
+from clussvc.linux.storage.protocols.scsi_generic import SG_IO, ScsiCommand
 from clussvc.linux.storage.reservations import (
     CLEAR,
     NVME_ID,
@@ -27,7 +28,6 @@ from clussvc.linux.storage.reservations import (
     RESERVE,
     NvmeCommand,
 )
-from clussvc.linux.storage.scsi_generic import SG_IO, ScsiCommand
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.ports import QuorumDevice

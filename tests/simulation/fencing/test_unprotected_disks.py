@@ -11,7 +11,7 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update import updates
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.problems import Health
-from clussvc.model.resources.disk_protection import PROTECTED, PROTECTION_KEY
+from clussvc.model.resources.data.disk_protection import PROTECTED, PROTECTION_KEY
 from clussvc.model.states import MoveCause
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.components.administrator import create_disk_group, create_fence_device

@@ -17,8 +17,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, Generic, Protocol, TypeVar, cast
 
-from clussvc.linux.storage import scsi, scsi_generic
 from clussvc.linux.storage.multipath.maps import MultipathMap
+from clussvc.linux.storage.protocols import scsi, scsi_generic
 from clussvc.ports import Registrants
 
 T = TypeVar("T")

@@ -14,8 +14,8 @@ import errno
 from collections.abc import Sequence
 from typing import Final
 
-from clussvc.linux.storage import scsi
 from clussvc.linux.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, call_all, responders
+from clussvc.linux.storage.protocols import scsi
 from clussvc.linux.storage.reserved_disks import former_owners
 from clussvc.model.errors import ClusterError
 

@@ -75,6 +75,7 @@ from clussvc.resources.types.postgresql.server.connection import (
 from clussvc.resources.types.postgresql.server.data_sets import finish_exchange
 from clussvc.resources.types.postgresql.server.health import check_server
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.logs.server_log import LOG_FILE, log_file_of
 from clussvc.resources.types.postgresql.server.origin import (
     RESOURCE,
     Origin,
@@ -85,7 +86,6 @@ from clussvc.resources.types.postgresql.server.origin import (
 )
 from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.process import ServerProcess
-from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, log_file_of
 from clussvc.resources.types.postgresql.server.timelines import remove_unfollowed_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker

@@ -60,9 +60,9 @@ from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server import shared_files
 from clussvc.resources.types.postgresql.server.connection import LOCKED_OUT, SERVER_FULL, SqlSession
 from clussvc.resources.types.postgresql.server.health import report_refusal
+from clussvc.resources.types.postgresql.server.logs.server_log import LOG_FILE, ServerLog, log_file_of
 from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.recovery import describe_recovery, recovery_state, wait_while_recovering
-from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, ServerLog, log_file_of
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for

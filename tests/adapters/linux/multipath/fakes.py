@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from clussvc.linux.storage import scsi
+from clussvc.linux.storage.protocols import scsi
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.multipath_device import MultipathDevice
 from tests.adapters.quorum.reservations import GOOD, Reservations

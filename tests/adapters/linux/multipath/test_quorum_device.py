@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.consensus.disk import device_worker
-from clussvc.linux.storage import scsi
 from clussvc.linux.storage.multipath.paths import is_idle
+from clussvc.linux.storage.protocols import scsi
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum
 from clussvc.quorum.devices import multipath_device

@@ -14,7 +14,7 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import OpenResource, PropertyChanged, ResourceReported, WarningChanged
 from clussvc.model.resources.config_check import Remark, split_remarks
-from clussvc.model.resources.disk_protection import PROTECTION_KEY
+from clussvc.model.resources.data.disk_protection import PROTECTION_KEY
 from clussvc.model.states import ResourceState
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import built_in_type

@@ -22,7 +22,7 @@ from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Catalog, History
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
-from clussvc.resources.types.postgresql.server.program_output import parsing
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.user_access import chunks_of, temporary_directory
 
 Run = Callable[[Sequence[str]], Finished]

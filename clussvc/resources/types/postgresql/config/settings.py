@@ -31,8 +31,8 @@ from clussvc.resources.types.postgresql.server.conf_files import (
     read_settings,
 )
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.origin import Origin
-from clussvc.resources.types.postgresql.server.program_output import parsing
 
 FILE: Final = "settings.conf"
 SWITCHING: Final = "switching.conf"

@@ -19,7 +19,7 @@ from clussvc.resources.types.postgresql.replication import standby_cluster
 from clussvc.resources.types.postgresql.replication.upstream import conninfo_text
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
-from clussvc.resources.types.postgresql.server.program_output import parsing
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import describe, lsn_of, segment_suffix
 

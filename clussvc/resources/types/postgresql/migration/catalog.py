@@ -19,7 +19,7 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration.tools import output_of, scratch_directory
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, version_of
-from clussvc.resources.types.postgresql.server.program_output import parsing
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 
 FIRST_USER_OID: Final = 16384
 LARGE_OBJECT_FILES: Final = (2613, 2683)

@@ -31,6 +31,7 @@ from clussvc.resources.types.postgresql.replication.stall import StallWatch, Ste
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster, repository_values
 from clussvc.resources.types.postgresql.replication.transfer import transfer
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.origin import (
     Origin,
     inherited_origin,
@@ -39,7 +40,6 @@ from clussvc.resources.types.postgresql.server.origin import (
     origin_of,
     record_origin,
 )
-from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
 NEW: Final = "clussvc-new"

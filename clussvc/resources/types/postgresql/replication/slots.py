@@ -25,7 +25,7 @@ from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name
 from clussvc.resources.types.postgresql.server.connection import SqlSession, literal
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout
-from clussvc.resources.types.postgresql.server.program_output import parsing
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.timelines import segment_suffix
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.worker import Worker

@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
-from clussvc.resources.types.postgresql.server.program_output import parsing
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.worker import PrimaryServer
 
 GROWTH: Final = 1.1

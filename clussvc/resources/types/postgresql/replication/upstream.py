@@ -33,6 +33,7 @@ from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
+from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.origin import (
     Origin,
     discard_code,
@@ -40,7 +41,6 @@ from clussvc.resources.types.postgresql.server.origin import (
     origin_of,
     record_origin,
 )
-from clussvc.resources.types.postgresql.server.program_output import parsing
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import (
     Lineage,

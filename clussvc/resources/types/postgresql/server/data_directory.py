@@ -25,7 +25,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
-from clussvc.resources.types.postgresql.server.program_output import ControlFields
+from clussvc.resources.types.postgresql.server.logs.program_output import ControlFields
 
 INSTALL_ROOT: Final = "/usr/lib/postgresql"
 """Debian and its derivatives have a directory for each major version below this one."""

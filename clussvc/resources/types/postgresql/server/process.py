@@ -25,6 +25,7 @@ from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server import data_sets, unlogged_rows
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
 from clussvc.resources.types.postgresql.server.commit_guard import CommitGuard
+from clussvc.resources.types.postgresql.server.logs.server_log import ServerLog
 from clussvc.resources.types.postgresql.server.origin import (
     Origin,
     discard_code,
@@ -33,7 +34,6 @@ from clussvc.resources.types.postgresql.server.origin import (
     unlogged_tables,
 )
 from clussvc.resources.types.postgresql.server.recovery import wait_while_recovering
-from clussvc.resources.types.postgresql.server.server_log import ServerLog
 from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for

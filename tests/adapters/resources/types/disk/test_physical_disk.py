@@ -24,7 +24,7 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
     WarningChanged,
 )
-from clussvc.model.resources.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.growth import file_system_bytes
 from tests.adapters.resources.conftest import wait_until

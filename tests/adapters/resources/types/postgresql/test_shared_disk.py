@@ -34,7 +34,7 @@ from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.postgresql.server.data_directory import space_shortage
-from clussvc.resources.types.postgresql.server.server_log import FILE_BYTES_MAX
+from clussvc.resources.types.postgresql.server.logs.server_log import FILE_BYTES_MAX
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 from tests.ports import free_port
 

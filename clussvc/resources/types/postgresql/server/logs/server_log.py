@@ -19,7 +19,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Process, Resource, text_property
-from clussvc.resources.types.postgresql.server import log_collector
+from clussvc.resources.types.postgresql.server.logs import log_collector
 
 LOG_FILE: Final = PropertyInfo(
     name="LogFile",

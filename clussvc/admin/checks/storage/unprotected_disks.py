@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.admin.checks.disks import disk_uses
+from clussvc.admin.checks.storage.disks import disk_uses
 from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import possible_nodes
 from clussvc.groups.config_checks import check_on, checking_node

@@ -10,7 +10,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
-from clussvc.model.resources.data_risks import DATA_LOST, DATA_LOST_LEVEL
+from clussvc.model.resources.data.data_risks import DATA_LOST, DATA_LOST_LEVEL
 from clussvc.model.states import MoveCause
 from clussvc.resource_manager.data_risks import has_file_copies, move_risks, recorded_losses
 

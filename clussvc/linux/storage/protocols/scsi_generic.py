@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.storage import scsi
+from clussvc.linux.storage.protocols import scsi
 from clussvc.linux.storage.retries import Retries
 from clussvc.ports import Registrants
 

@@ -1,0 +1,1 @@
+"""Checks of the disks that a change names."""

@@ -1,0 +1,1 @@
+"""The commands of SCSI and NVMe devices."""

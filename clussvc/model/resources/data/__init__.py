@@ -1,0 +1,1 @@
+"""What resources report about the safety of their data."""

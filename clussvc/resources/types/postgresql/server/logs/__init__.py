@@ -1,0 +1,1 @@
+"""The server's log and the output of its programs."""

@@ -1,0 +1,1 @@
+"""Data that commits, repairs and administration must not lose."""
