@@ -7,7 +7,8 @@
 | by a move that began before the warning | it returns | it returns |
 | by a failure, or the stop of the node | it moves | it waits for that node |
 
-Whenever it does move, the warning becomes a ``data-lost`` warning (:mod:`clussvc.global_update.apply.replicas.data_risks`).
+Whenever it does move, the warning becomes a ``data-lost`` warning
+(:mod:`clussvc.global_update.apply.replicas.data_risks`).
 """
 
 from __future__ import annotations
