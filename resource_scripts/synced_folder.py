@@ -10,7 +10,8 @@
 A crash loses what was written since the last round. The cluster records which nodes have that round, and starts the
 group only there. Each copy also has its history in .synced, so that an older one never replaces a newer one, even if
 the cluster has no record. Files that a round overwrites or deletes on another node are kept there in .replaced, one
-version each. SQLite databases are sent as snapshots, and a node undoes an interrupted round before it uses its copy.
+version each. SQLite databases are sent as snapshots. Before a node uses a copy that it has received, it undoes an
+interrupted round and any changes that were made there, or fetches the copy again.
 """
 
 import contextlib
@@ -41,6 +42,8 @@ PASSES_MAX = 2
 """How often a round sends files that change meanwhile."""
 DAY_MS, QUERY_MS, FAILOVER_QUERY_MS = 86_400_000, 15_000, 3_000
 RETRY_S, REPORT_S, OVERDUE_S = 3, 20, 300
+RESEND_S = 600
+"""How often an unchanged directory is sent again, which repairs what was changed on the other nodes."""
 FAILURES = (OSError, ValueError, RuntimeError, ClusterError)
 
 
@@ -66,8 +69,10 @@ class Copy(NamedTuple):
     """Counts the rounds that had changes, across all runs."""
     live: bool = False
     """Programs may have written here since that round."""
+    received: bool = False
+    """Another node has sent it. Only on the last owner may an administrator change the files of a stopped group."""
     receiving: bool = False
-    """A later round has begun to replace files here."""
+    """The files are not those of that round: a later one has begun to replace them, or somebody has changed them."""
     contents: str = ""
     """The name of the list with which that round can be undone."""
     resource: str = ""
@@ -226,7 +231,7 @@ class Folder:
         if verdict == "unsafe":
             raise RuntimeError("new SQLite databases keep appearing during the round")
         self.rsync("--ignore-times", f"{self.path}/{STATE}/outgoing/", f"{self.on(node)}/{STATE}/")
-        self.write_mark(new._replace(live=False, contents=contents), node)
+        self.write_mark(new._replace(live=False, received=True, contents=contents), node)
         if is_retry or passes > 1:
             self.rsync("--delete", f"{self.path}/{STATE}/empty/", f"{self.on(node)}/{STATE}/undo/")
         return passes > 1
@@ -287,10 +292,17 @@ class Start:
 
     def _whole_copy(self) -> Copy:
         copy = self.folder.own_mark()
-        if copy.receiving and copy.contents and self.folder.act("roll_back", copy.contents):
+        if copy.received and copy.contents and not (copy.receiving or self.folder.act("is_intact", copy.contents)):
+            self.folder.resource.report_event(
+                f"files were changed on {self.folder.resource.node_name} while it was a standby. Those changes are not "
+                f"used, and are moved to {self.folder.path}/{REPLACED}/kept-TIME"
+            )
+            copy = copy._replace(receiving=True)
+            self.folder.write_mark(copy)
+        if copy.receiving and copy.contents and self.folder.act("roll_back", copy.contents, _kept_directory()):
             copy = copy._replace(receiving=False)
             self.folder.write_mark(copy)
-            self.folder.resource.log_information("an interrupted round was undone")
+            self.folder.resource.log_information("the copy of the last whole round was restored")
         return copy
 
     def obstacle(self) -> str:
@@ -306,14 +318,22 @@ class Start:
                 return ""
             if not self.is_recorded:
                 return f"a move to {node}, whose newer copy cannot replace this one"
-        if self.copy.receiving:
-            raise RuntimeError("its copy is incomplete, because a round was interrupted. Start it on another node")
+        if self.copy.receiving and not self._fetch_again():
+            raise RuntimeError(
+                "its copy is incomplete, because a round was interrupted or files were changed here, and the last "
+                "owner cannot replace it. Start it on another node"
+            )
         if not self.copy.runs:
             own = self.folder.newest_change()
             for node, mark in self.marks.items():
                 if mark is not None and not mark.receiving and self.folder.newest_change(node) > own:
                     return f"a move to {node}, which has newer files"
         return ""
+
+    def _fetch_again(self) -> bool:
+        """Fetch the same round from the node that has sent it. Another standby's files may have changed too."""
+        equal = {node: mark for node, mark in self.marks.items() if mark is not None and mark.rank == self.copy.rank}
+        return any(self._fetch(node, mark) for node, mark in equal.items() if not mark.received)
 
     def _fetch(self, node: str, newer: Copy) -> bool:
         folder, copy = self.folder, self.copy
@@ -325,12 +345,12 @@ class Start:
         try:
             folder.fetch_files(node, backups)
         except FAILURES as error:
-            folder.resource.log_warning(f"the newer copy on {node} could not be fetched: {error}")
+            folder.resource.log_warning(f"the copy on {node} could not be fetched: {error}")
             self.copy = self._whole_copy()
             return False
         self.copy = newer._replace(live=False, contents="")
         folder.write_mark(self.copy)
-        folder.resource.log_information(f"the newer copy on {node} was fetched; replaced files are in {backups}")
+        folder.resource.log_information(f"the copy on {node} was fetched; replaced files are in {backups}")
         return True
 
     def begin_run(self) -> tuple[Copy, list[str]]:
@@ -350,7 +370,9 @@ class Start:
         numbers = [known.runs[-1].number + 1 for known in (copy, *marks.values()) if known.runs]
         run = Run(max([self.record.term, *numbers]), f"{time.time_ns():x}", copy.round, self.is_forced)
         copy = copy._replace(adopted=copy.adopted if copy.runs else self.folder.newest_change())
-        copy = copy._replace(runs=(*copy.runs, run)[-RUNS_MAX:], live=True, receiving=False, contents="")
+        copy = copy._replace(
+            runs=(*copy.runs, run)[-RUNS_MAX:], live=True, received=False, receiving=False, contents=""
+        )
         return copy._replace(resource=resource.id, term=self.record.term), equal
 
 
@@ -367,8 +389,8 @@ class Owner:
         self.names: dict[str, str] = {}
         """The cluster's spelling of the nodes that it has accepted."""
         self.has_changes = True
-        self.current: set[str] = set()
-        """The nodes that have the current round."""
+        self.current: dict[str, float] = {}
+        """The nodes that have the current round, each with the time at which it is sent again."""
         self.copied_s = dict(copy.copied_s)
         self.reported_s, self.finished_s = 0.0, time.monotonic()
         self.over, self.lock = threading.Event(), threading.Lock()
@@ -401,7 +423,7 @@ class Owner:
         try:
             self._prepare()
         except FAILURES as error:
-            self.current, self.has_changes, problem = set(), True, str(error)
+            self.current, self.has_changes, problem = {}, True, str(error)
         self.copied_s[self.resource.node_name.casefold()] = began_s
         for node in nodes:
             failure = problem or self._update(node, began_s)
@@ -422,7 +444,7 @@ class Owner:
         if self.folder.own_mark().runs[-1:] != self.copy.runs[-1:]:
             raise RuntimeError(f"{self.folder.path}/{MARK} was replaced. Check the files, and restart the resource")
         if self.folder.act("prepare") or self.has_changes:
-            self.current, self.has_changes = set(), True
+            self.current, self.has_changes = {}, True
             self.copy = self.copy._replace(round=self.copy.round + 1, copied_s=tuple(self.copied_s.items()))
             self.folder.write_mark(self.copy)
             self.has_changes = False
@@ -431,10 +453,11 @@ class Owner:
         """Send the current round unless the node has it. Returns the reason for a failure, or ""."""
         try:
             old = self.folder.mark_on(node)
-            if node not in self.current or old is None or old.receiving or old.rank[:2] != self.copy.rank[:2]:
-                self.current.discard(node)
+            is_due = time.monotonic() >= self.current.get(node, 0)
+            if is_due or old is None or old.receiving or old.rank[:2] != self.copy.rank[:2]:
+                self.current.pop(node, None)
                 self._send(node, old, began_s)
-                self.current.add(node)
+                self.current[node] = time.monotonic() + RESEND_S
         except FAILURES as error:
             return str(error)
         self.copied_s[node.casefold()] = began_s

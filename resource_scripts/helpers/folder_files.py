@@ -7,7 +7,7 @@ It keeps these in FOLDER/.synced.d, which is not copied:
     scan         the files that the last scan found
     databases/   a consistent snapshot of each SQLite database, which is sent in place of the live file
     outgoing/    the list of contents for the node that is being copied to
-    contents-*   the list of contents of this node's last whole copy, with which an interrupted round is undone
+    contents-*   the list of contents of this node's last whole copy, with which later changes are found and undone
     undo/        what the later passes of an unfinished round have replaced; the first pass uses .replaced
 """
 
@@ -306,24 +306,34 @@ def finish(contents_name: str) -> None:
     remove(STATE / "databases")
 
 
-def roll_back(contents_name: str) -> bool:
-    """Undo an interrupted round. Returns whether the previous copy is whole again; if not, nothing was changed."""
+def differences(contents_name: str) -> tuple[Listing, list[str]]:
+    """Compare the files with a list. Returns the missing versions, and the files that are not listed."""
     listed = read_json(STATE / contents_name)
     wanted = {name: Entry(*fields) for name, fields in listed.items() if fields}
     present = list_files()
-    places = [REPLACED, *REPLACED.glob("kept-*"), *STATE.glob("undo/*")]
     missing = {name: entry for name, entry in wanted.items() if not is_same_version(entry, present.get(name))}
+    return missing, [name for name in present if name not in listed or name in missing]
+
+
+def is_intact(contents_name: str) -> bool:
+    """Return whether the files are still the listed ones."""
+    return not any(differences(contents_name))
+
+
+def roll_back(contents_name: str, aside: str) -> bool:
+    """Return to the listed files, and move others to ``aside``. If one is lost, change nothing and return False."""
+    missing, unlisted = differences(contents_name)
+    places = [REPLACED, *REPLACED.glob("kept-*"), *STATE.glob("undo/*")]
     sources = {}
     for name, entry in missing.items():
         versions = (place / name for place in places if is_same_version(entry, find_entry(place / name)))
         sources[name] = next(versions, None)
         if sources[name] is None and not stat.S_ISDIR(entry.mode):
             return False
-    aside = STATE / "undo" / f"rolled-back-{time.time_ns()}"
-    for name in present:
-        if (name not in listed or name in missing) and os.path.lexists(name):
-            (aside / name).parent.mkdir(parents=True, exist_ok=True)
-            os.rename(name, aside / name)
+    for name in unlisted:
+        if os.path.lexists(name):
+            Path(aside, name).parent.mkdir(parents=True, exist_ok=True)
+            os.rename(name, Path(aside, name))
     for name in sorted(missing):
         restore(name, missing[name], sources[name])
     os.sync()
@@ -368,7 +378,16 @@ def times_in(lines: Iterable[str]) -> Iterator[str]:
             yield f"{words[2]} {words[3]}"
 
 
-ACTIONS: tuple[Callable[..., object], ...] = (set_up, write_mark, prepare, verify, finish, roll_back, newest_change)
+ACTIONS: tuple[Callable[..., object], ...] = (
+    set_up,
+    write_mark,
+    prepare,
+    verify,
+    finish,
+    is_intact,
+    roll_back,
+    newest_change,
+)
 
 
 def main(action: str, folder: str, *arguments: str) -> None:

@@ -131,6 +131,34 @@ def test_the_last_round_carries_changes_and_keeps_what_it_deletes(running):
     assert (running["B"] / ".replaced/page").read_text() == "1"
 
 
+@pytest.mark.parametrize("text", [None, "edited"])
+def test_changes_on_a_standby_do_not_spread_after_a_move(running, text):
+    running.stop()
+    (running["B"] / "page").unlink()
+    if text:
+        running.write("B", text)
+    (running["B"] / "stray").touch()
+    running.start("B")
+    running.stop()
+
+    assert [running.page(node) for node in "ABC"] == ["1"] * 3
+    assert running.kept("B") == ([text] if text else [])
+    assert [path.parts[-4] for path in running.site.disk.rglob("stray")] == ["B"]
+
+
+def test_a_damaged_standby_does_not_start_alone_but_one_with_an_added_file_does(running):
+    running.stop()
+    running.disconnect("A")
+    running.disconnect("C")
+    (running["B"] / "stray").touch()
+    (running["B"] / "page").rename(running["page"])
+    assert "files were changed here" in running.site.fails(running.on("B"))
+
+    running["page"].rename(running["B"] / "page")
+    running.start("B")
+    assert [path.name for path in running["B"].glob("[!.]*")] == ["page"]
+
+
 def test_a_node_that_gets_no_copy_is_a_warning(nodes):
     (nodes["A"] / ".synced").touch()
     nodes.disconnect("B")
