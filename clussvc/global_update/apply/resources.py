@@ -10,6 +10,7 @@ from clussvc.global_update.apply.checkpoints import without_checkpoints
 from clussvc.global_update.apply.groups import check_expected_private
 from clussvc.global_update.apply.notices import as_unproven, with_reload_due, without_reload_failures
 from clussvc.global_update.apply.ownership import without_failures
+from clussvc.global_update.apply.replicas.data_risks import with_newest_replicas
 from clussvc.global_update.checks.claims import check_claims
 from clussvc.global_update.checks.eligibility import check_possible_owner
 from clussvc.global_update.checks.names import check_new_name
@@ -172,6 +173,7 @@ def delete_resource(config: Config, update: DeleteResource) -> Result:
     dependents = [other.name for other in config.resources_of(resource.group) if resource.id in other.depends_on]
     if dependents:
         return dependents_exist(resource.name, dependents)
+    config = with_newest_replicas(config, resource)
     left = replace(
         config, resources={known: other for known, other in config.resources.items() if known != resource.id}
     )

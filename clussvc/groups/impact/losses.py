@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.global_update.instances import possible_nodes, primary_resources_of, replicas_of
 from clussvc.global_update.object_values import PRIVATE, secrets_of
 from clussvc.groups.impact.forecast import Forecast
 from clussvc.groups.impact.values import Caution
@@ -18,6 +18,7 @@ from clussvc.groups.switchover import open_comparison, running_reports
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Resource
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.resources.clone_state import newest_attribute
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.replication.rules.exclusions import exclusions
@@ -50,8 +51,23 @@ def lost_data(before: Config, after: Config) -> Iterator[Caution]:
     if secrets:
         yield Caution(code="data-lost", text=f"Only a backup could restore these secrets: {listed(secrets)}.")
     for resource in before.resources.values():
-        if resource.id in after.resources and (text := _lost_commits(before, after, resource)):
+        if resource.id not in after.resources:
+            continue
+        if text := _lost_commits(before, after, resource) or _lost_replicas(before, after, resource):
             yield Caution(code="data-lost", text=text, risky=True)
+
+
+def _lost_replicas(before: Config, after: Config, replica: Resource) -> str:
+    """Describe the loss if a node leaves replicas without a primary resource, and was in sync with their last one."""
+    if not before.groups[replica.group].parallel:
+        return ""
+    later, name = after.resources[replica.id], newest_attribute(replica.id)
+    marked = {node.id for config in (before, after) for node in config.nodes.values() if name in node.attributes}
+    if not marked or any(primary_resources_of(after, later)):
+        return ""
+    leaving = (marked & _data_nodes(before, replica.group)) - _data_nodes(after, later.group)
+    nodes = listed(map(before.node_name, sorted(leaving)))
+    return f"{nodes} may have the newest data of {replica.name}, which would be lost." if leaving else ""
 
 
 def _lost_commits(before: Config, after: Config, primary: Resource) -> str:
@@ -87,7 +103,10 @@ def _is_up(config: Config, name: str) -> bool:
 def _replica_nodes(config: Config, primary: Resource) -> set[NodeId]:
     """Return the machines that may hold the resource's data."""
     replicas = replicas_of(config, primary)
-    parent = config.groups[replicas[0].group].instance_of if replicas else None
+    return _data_nodes(config, config.groups[replicas[0].group].instance_of if replicas else None)
+
+
+def _data_nodes(config: Config, parent: GroupId | None) -> set[NodeId]:
     nodes = config.nodes if parent is None else possible_nodes(config, parent)
     return {node for node in nodes if not config.nodes[node].vacant}
 

@@ -119,6 +119,11 @@ def primary_attribute(resource: str) -> str:
     return f"{INTERNAL_PREFIX}primary-{resource}"
 
 
+def newest_attribute(replica: str) -> str:
+    """Return the name of the permanent attribute of nodes that were in sync when the replicas' primary was deleted."""
+    return primary_attribute(replica)
+
+
 def pacemaker_attribute(resource: str) -> str:
     """Return the name of the permanent attribute with the last change of Pacemaker that the node's instance knows."""
     return f"{INTERNAL_PREFIX}pacemaker-{resource}"

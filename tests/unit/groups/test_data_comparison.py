@@ -9,7 +9,7 @@ import pytest
 from clussvc.admin.checks.promotion import force_update
 from clussvc.global_update.apply.replicas.outdated_history import await_positions
 from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import SetNodeAttributes
+from clussvc.global_update.updates import DeleteResource, SetNodeAttributes
 from clussvc.groups.data_comparison import needs_comparison
 from clussvc.groups.impact.losses import lost_data
 from clussvc.groups.switchover import primary_view, stalled_comparison
@@ -178,6 +178,19 @@ def test_removing_that_node_from_the_possible_owners_is_risky(resource):
     before = world.config
     change(world, resource, possible_owners=(1, 2))
     assert [True] == [caution.risky for caution in lost_data(before, world.config)]
+
+
+@pytest.mark.parametrize(("node", "risky"), [(1, False), (3, True)])
+def test_the_newest_replica_is_still_guarded_after_its_primary_resource_is_deleted(node, risky):
+    world = service(term=1, in_step=(3,))
+    with_primary = world.config
+    world.do(DeleteResource(resource="LEAD"))
+    assert risky == is_eviction_risky(world, node)
+
+    without_primary = world.config
+    change(world, "DB", possible_owners=tuple({1, 2, 3} - {node}))
+    for before in (with_primary, without_primary):
+        assert risky == any(caution.risky for caution in lost_data(before, world.config))
 
 
 @pytest.mark.parametrize(

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.result import Accepted, event_records, with_groups, with_resources
+from clussvc.global_update.instances import replicas_of
+from clussvc.global_update.result import Accepted, event_records, with_groups, with_node, with_resources
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
+from clussvc.model.resources.clone_state import newest_attribute
 from clussvc.model.resources.data.data_risks import DATA_LOST, DATA_LOST_LEVEL
 from clussvc.model.states import MoveCause
 from clussvc.resource_manager.data_risks import has_file_copies, move_risks, recorded_losses
@@ -42,6 +44,21 @@ def with_checked_target(config: Config, group: Group) -> Config:
     copied = (resource for resource in config.resources_of(group.id) if has_file_copies(config, resource))
     if target is not None and any(target not in resource.in_step for resource in copied):
         return with_optional_move(config, group)
+    return config
+
+
+def with_newest_replicas(config: Config, deleted: Resource) -> Config:
+    """Mark the synchronous set of a primary resource on its nodes, so that they are not removed unnoticed later."""
+    replicas = replicas_of(config, deleted)
+    if config.level < DATA_LOST_LEVEL or not (replicas and deleted.in_step):
+        return config
+    assert replicas[0].instance_of is not None
+    name = newest_attribute(replicas[0].instance_of)
+    for node in config.nodes.values():
+        attributes = {key: value for key, value in node.attributes.items() if key != name}
+        if node.id in deleted.in_step:
+            attributes[name] = deleted.name
+        config = with_node(config, replace(node, attributes=dict(sorted(attributes.items()))))
     return config
 
 
