@@ -1,0 +1,1 @@
+"""Cluster networks, and faults of their links."""
