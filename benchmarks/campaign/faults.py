@@ -195,6 +195,9 @@ def isolate_during_slow_checkpoint(scene: Scene) -> None:
     for node in replicas:
         node.slow_disk(SLOW_SYNC_MS)
     primary.mute()
+    eventually(lambda: set(scene.database.writable()) - {primary}, "a replica is promoted")
+    for node in set(replicas) - set(scene.database.writable()):
+        node.slow_disk(0)  # MariaDB's acknowledger syncs each event, and could not keep up with the writers.
     assert scene.await_service(), "no server took over from the isolated primary"
     primary.heal()
     scene.wait(SLOW_CHECKPOINT_S)
