@@ -68,6 +68,7 @@ _ALL_OBJECTS: Final = f"the objects are: {', '.join(OBJECTS)}."
 LATER_OPTIONS: Final = (
     "endsession", "health", "nodefaults", "passphrasefile", "secret", "secretfile", "sessions", "shutdown", "startup",
     "testnotification", "undo", "wait", "adopt", "rebalance", "credential", "schema", "adoptdefaults", "var", "varfile",
+    "erase",
 )  # fmt: skip
 """Options of the cluster that were added after release 0.2.0. An existing cluster may have such a word as its name."""
 
