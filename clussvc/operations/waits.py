@@ -1,4 +1,4 @@
-"""Waits for groups and other objects, for steps and for commands. They need a node of release 0.2.0 or later."""
+"""Waits for groups and other objects, for steps and for commands."""
 
 from __future__ import annotations
 

@@ -5,5 +5,5 @@ The modules of this package re-export names whose own modules may move between r
 
 from typing import Final
 
-API_VERSION: Final = 2
+API_VERSION: Final = 3
 """Raised when the interface gains something. A plug-in written for a lower version keeps working."""
