@@ -111,11 +111,6 @@ class CountedDatabase(Database):
             run_command(self, "durability", *MODES[mode], "--force")
             self.settle()
 
-    def _inject(self, fault: str, primary: Node) -> None:
-        super()._inject(fault, primary)
-        if fault == "lag" and self.mode == "strict":
-            self._after(primary).thaw()  # It is the only replica left, so no commit is acknowledged without it.
-
     def wait_in_sync(self, *nodes: Node) -> None:
         """Also wait until the replicas alone form a read quorum. Until then, a promotion would wait for the primary."""
 

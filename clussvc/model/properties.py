@@ -223,7 +223,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         default=0,
         maximum=600,
         level=2,
-        doc="Seconds that the node that is not preferred in a tie waits before it fences; 0: its own device's Timeout.",
+        doc="Seconds by which the preferred node in a tie fences before the other one; 0: its own device's Timeout.",
     ),
     PropertyDef(
         name="QuarantineThreshold",

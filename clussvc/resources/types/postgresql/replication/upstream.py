@@ -286,7 +286,7 @@ class Upstream:
         argv += [arg for query in queries for arg in ("-c", query)]
         done = self._resource.run(argv, user=self._layout.user, limit_ms=limit_ms, environment=self._environment)
         if done.status:
-            raise ClusterError("leader-refuses", f"the primary refuses this replica: {done.output}")
+            raise ClusterError("leader-refuses", f"a query on the primary has failed: {done.output}")
         return done.output.split("\n")[-1]
 
     def rewind(self) -> bool:
