@@ -17,7 +17,11 @@ from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
 
-CHANGED_EXIT_CODES = {}
+CHANGED_EXIT_CODES = {
+    "cluster validate SQL": 13,  # Strict mode is the default, and no replica is in sync.
+    "cluster /quorum:/dev/sdc /force /wait:0": 204,  # Overwriting a disk needs /erase.
+    "cluster /quorum:majority": 0,  # The previous command has therefore not changed the quorum.
+}
 """The commands that are meant to exit differently, with today's code."""
 
 VERSION_OUTPUT = r"cluster /ver(sion)? --output json \| \.{} = "
