@@ -211,7 +211,7 @@ class Kind:
     targets: Sequence[str] = ("primary",)
     """The roles that the fault hits in turn."""
     tolerable: Sequence[str] = ROLES
-    """The targets with which commits must resume while the fault lasts."""
+    """The targets with which commits must resume while the fault lasts. Without a replica, strict mode blocks them."""
     hold_s: tuple[float, float] = HOLD_S
     """The range of the fault's minimum duration."""
 
@@ -227,7 +227,9 @@ KINDS: Final = {
     "partition": Kind(partition, ANY_ROLE),
     "partial-partition": Kind(partial_partition),
     "one-way": Kind(one_way, ANY_ROLE),
-    "block-replication": Kind(block_replication, ("synchronous", "primary", "other", "synchronous")),
+    "block-replication": Kind(
+        block_replication, ("synchronous", "primary", "other", "synchronous"), tolerable=REPLICAS
+    ),
     "stall-server": Kind(stall_server, ANY_ROLE),
     "stall-node": Kind(stall_node, ANY_ROLE),
     "stall-network": Kind(stall_network, tolerable=(), hold_s=(0.5, 5.0)),
@@ -237,7 +239,7 @@ KINDS: Final = {
     "switchover": Kind(switchover, REPLICAS, hold_s=(0, 0)),
     "crash-synchronous-then-primary": Kind(crash_synchronous_then_primary, tolerable=(), hold_s=LONG_HOLD_S),
     "kill-synchronous-then-primary": Kind(kill_synchronous_then_primary),
-    "block-then-crash": Kind(block_then_crash, REPLICAS, tolerable=("other",), hold_s=LONG_HOLD_S),
+    "block-then-crash": Kind(block_then_crash, REPLICAS, tolerable=(), hold_s=LONG_HOLD_S),
     "block-then-isolate": Kind(block_then_isolate, tolerable=(), hold_s=LONG_HOLD_S),
     "crash-primary-twice": Kind(crash_primary_twice, tolerable=()),
     "power-loss-without-primary": Kind(power_loss_without_primary, tolerable=(), hold_s=LONG_HOLD_S),
