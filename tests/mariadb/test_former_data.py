@@ -2,6 +2,8 @@
 
 import subprocess
 
+import pytest
+
 from clussvc.replication.sdk.kept_data import is_expendable
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication import former_data
@@ -23,9 +25,9 @@ def includes(machine, other):
     return machine.server.has_position(machine.server.probe, position)
 
 
-def replace_data(machine, successor):
+def replace_data(machine, successor, failed_over=None):
     machine.crash()
-    kept = former_data.keep(machine.layout, "diverged", successor)
+    kept = former_data.keep(machine.layout, "diverged", successor, failed_over)
     assert (kept.path / "ibdata1").exists()
     return kept
 
@@ -46,6 +48,19 @@ def test_the_transactions_that_the_successor_lacks_are_kept_and_can_be_applied(p
     assert ((1,), (2,), (3,), (4,), (10,)) == replica.sql(
         "SELECT n FROM shop.t UNION ALL SELECT n FROM shop.u ORDER BY 1"
     )
+
+
+@pytest.mark.parametrize("is_written_later", [False, True])
+def test_only_the_transactions_from_before_a_failover_are_expendable(primary, is_written_later):
+    successor = history(primary)
+    primary.sql("INSERT INTO shop.t VALUES (1)")
+    failed_over = history(primary)
+    if is_written_later:
+        primary.sql("INSERT INTO shop.t VALUES (2)")
+
+    kept = replace_data(primary, successor, failed_over)
+
+    assert is_expendable(kept.transactions.name) != is_written_later
 
 
 def test_data_that_are_only_behind_are_expendable(primary):

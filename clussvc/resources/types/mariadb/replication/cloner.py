@@ -29,6 +29,11 @@ class Cloner:
         self._retry_at_s = 0.0
         self._superseded = ""
         """The label of former data that are deleted once the clone has started."""
+        self._failover: tuple[str, History] | None = None
+
+    def note_failover(self, era: str, history: History) -> None:
+        """Note the history with which the server has crashed as a primary, and the era of its successor."""
+        self._failover = era, history
 
     def fetch(self, layout: Layout, address: str, on_wait: Callable[[str], None]) -> bool:
         """Try to clone the primary into ``layout.incoming``, unless an attempt has failed a short while ago."""
@@ -54,7 +59,9 @@ class Cloner:
     def install(self, layout: Layout, address: str, reason: str, cause: str) -> None:
         """Replace the data of the stopped server with the clone. ``reason`` begins the label of the kept data."""
         if layout.data.exists() and any(layout.data.iterdir()):
-            kept = former_data.keep(layout, reason, _primary_history(layout, address))
+            kept = former_data.keep(
+                layout, reason, _primary_history(layout, address), self._failed_over(layout, address)
+            )
             places = []
             if kept.transactions is not None:
                 places.append(f"The transactions that the primary lacks are kept in {kept.transactions}")
@@ -67,6 +74,14 @@ class Cloner:
         layout.write(layout.incoming / UNSTARTED, "")
         layout.incoming.rename(layout.data)
         sync_path(layout.folder)
+
+    def _failed_over(self, layout: Layout, address: str) -> History | None:
+        """Return the noted history, unless a promotion may have been forced since."""
+        failover, self._failover = self._failover, None
+        with contextlib.suppress(OSError):
+            if failover is not None and ask_primary(layout, address).get("era") == failover[0]:
+                return failover[1]
+        return None
 
     def finish(self, layout: Layout) -> None:
         """Note that the server has started, and delete the former data that are no longer needed."""

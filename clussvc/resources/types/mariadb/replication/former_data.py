@@ -43,13 +43,18 @@ class Kept:
     """The directory with the transactions that the primary lacks."""
 
 
-def keep(layout: Layout, reason: str, primary: History) -> Kept:
-    """Set the data of the stopped server aside, for the clone in ``layout.incoming`` of a primary with this history."""
+def keep(layout: Layout, reason: str, primary: History, failed_over: History | None = None) -> Kept:
+    """Set the data of the stopped server aside, for the clone in ``layout.incoming`` of a primary with this history.
+
+    ``failed_over`` is the history with which the server crashed as a primary, if the present one has succeeded it
+    without force. What that one lacks of it was never acknowledged by a replica, and is expendable.
+    """
     is_comparable = not layout.reset_mark.exists() and lineage.read(layout.data) == lineage.read(layout.incoming)
     missing = _missing_transactions(layout.data, primary) if is_comparable else None
     if missing and _size_bytes(missing) + 2 * FREE_BYTES_MIN > layout.folder.free_bytes():
         missing = None
-    transactions = _copy(layout, missing) if missing else None
+    is_unacknowledged = failed_over is not None and _missing_transactions(layout.data, primary | failed_over) == {}
+    transactions = _copy(layout, missing, expendable=is_unacknowledged) if missing else None
     label = new_label(layout.data, reason, expendable=missing is not None)
     path = set_aside(layout.data, label)
     return Kept(label=label, path=path, is_expendable=missing is not None, transactions=transactions)
@@ -115,7 +120,7 @@ def _size_bytes(missing: _Ranges) -> int:
     return sum(end - start for ranges in missing.values() for start, end in ranges)
 
 
-def _copy(layout: Layout, missing: _Ranges) -> GuardedPath:
+def _copy(layout: Layout, missing: _Ranges, *, expendable: bool) -> GuardedPath:
     """Store the transactions durably as kept data, in binary logs of the same names."""
     draft = layout.folder / f"{TRANSACTIONS}.draft"
     draft.remove_tree()
@@ -130,7 +135,8 @@ def _copy(layout: Layout, missing: _Ranges) -> GuardedPath:
             copy.flush()
             os.fsync(descriptor)
     sync_path(draft)
-    kept = layout.data.with_name(f"{layout.data.name}.kept-{new_label(layout.data, TRANSACTIONS)}")
+    label = new_label(layout.data, TRANSACTIONS, expendable=expendable)
+    kept = layout.data.with_name(f"{layout.data.name}.kept-{label}")
     draft.rename(kept)
     sync_path(layout.folder)
     return kept

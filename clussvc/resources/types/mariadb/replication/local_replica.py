@@ -92,6 +92,8 @@ class LocalReplica:
             except ClusterError as error:
                 if error.code != "start-failed" or self.layout.has_data:
                     raise
+        if recovery is Recovery.TRUNCATE:
+            self._cloner.note_failover(self.layout.era, self.server.history(self.server.probe))
         self.follower.start()
         self.is_restarting = False
 
