@@ -40,6 +40,8 @@ RUNS_MAX = 500
 """The length of a copy's history. A node that has missed more starts is no longer recognised as behind."""
 PASSES_MAX = 2
 """How often a round sends files that change meanwhile."""
+DOUBTFUL_MAX = 400
+"""How many paths fit on a command line."""
 DAY_MS, QUERY_MS, FAILOVER_QUERY_MS = 86_400_000, 15_000, 3_000
 RETRY_S, REPORT_S, OVERDUE_S = 3, 20, 300
 RESEND_S = 600
@@ -176,8 +178,8 @@ class Folder:
         mark = GuardedPath(self.path, MARK)
         if not mark.exists():
             raise RuntimeError(
-                f"this node has never received the directory. If no node has, and its files are the ones to use, "
-                f"run 'touch {mark}'"
+                f"this node has never received the directory, or has lost it. To start with the files here, or to fill "
+                f"an empty directory from the other nodes, run 'touch {mark}'"
             )
         return parse_mark(mark.read_text(errors="replace"))
 
@@ -203,18 +205,29 @@ class Folder:
 
     def fetch_files(self, node: str, backups: str) -> None:
         """Replace this node's files by those of another, where nothing writes."""
-        self.rsync(*_replacing(backups), "--delete-after", *OWN_FILES, f"{self.on(node)}/", f"{self.path}/")
+        self.rsync(
+            *_replacing(backups), "--checksum", "--delete-after", *OWN_FILES, f"{self.on(node)}/", f"{self.path}/"
+        )
 
-    def send_files(self, node: str, backups: str) -> None:
-        """Replace a node's files, with the snapshots in place of the databases. Their journals are deleted there."""
+    def send_files(self, node: str, backups: str, *, compares_all: bool = False) -> None:
+        """Replace a node's files, with the snapshots in place of the databases. Their journals are deleted there.
+
+        rsync skips a file whose size and time are equal, so the contents of doubtful files, or of all, are compared.
+        """
         databases = json.loads(GuardedPath(self.path, STATE, "database-names").read_text())
         rules = [f"--filter=- /{_pattern(name)}" for name in databases]
         rules += [f"--filter=H /{_pattern(name + end)}" for name in databases for end in ("-wal", "-shm", "-journal")]
+        doubtful = json.loads(GuardedPath(self.path, STATE, "doubtful").read_text())
+        if compares_all or len(doubtful) > DOUBTFUL_MAX:
+            rules, doubtful = [*rules, "--checksum"], []
         self.rsync(*_replacing(backups), "--delete-after", *OWN_FILES, *rules, f"{self.path}/", f"{self.on(node)}/")
+        if files := [f"{self.path}/./{name}" for name in doubtful]:
+            options = ["--checksum", "--relative", "--no-implied-dirs", "--ignore-missing-args"]
+            self.rsync(*_replacing(backups), *options, *files, f"{self.on(node)}/")
         if snapshots := [f"{self.path}/{STATE}/databases/./{name}" for name in databases]:
             self.rsync(*_replacing(backups), "--relative", "--no-implied-dirs", *snapshots, f"{self.on(node)}/")
 
-    def send_copy(self, node: str, old: Copy | None, new: Copy) -> bool:
+    def send_copy(self, node: str, old: Copy | None, new: Copy, *, compares_all: bool) -> bool:
         """Replace a node's copy. Returns whether the directory has changed meanwhile."""
         undo = f"{STATE}/undo/{time.time_ns()}"
         is_retry = old is not None and old.receiving
@@ -222,7 +235,7 @@ class Folder:
         contents = "contents-b" if old is not None and old.contents == "contents-a" else "contents-a"
         if old is not None:
             self.write_mark(old._replace(receiving=True), node)
-        self.send_files(node, backups)
+        self.send_files(node, backups, compares_all=compares_all)
         verdict, passes = self.act("verify", contents), 1
         while verdict != "exact" and passes < PASSES_MAX:
             self.act("prepare")
@@ -323,6 +336,8 @@ class Start:
                 "its copy is incomplete, because a round was interrupted or files were changed here, and the last "
                 "owner cannot replace it. Start it on another node"
             )
+        if self.copy.received and self.copy.contents and self.folder.act("is_touched", self.copy.contents):
+            self._fetch_again()  # An edit may have kept the size and the time. Without the sender, nobody can tell.
         if not self.copy.runs:
             own = self.folder.newest_change()
             for node, mark in self.marks.items():
@@ -340,7 +355,8 @@ class Start:
         is_older = may_replace(copy, newer) if copy.runs else copy.receiving or folder.newest_change() <= newer.adopted
         if newer.receiving or not is_older:
             return False
-        backups = _kept_directory() if has_own_data(copy, newer) or copy.receiving else REPLACED
+        is_own = has_own_data(copy, newer) or copy.receiving or newer.rank == copy.rank
+        backups = _kept_directory() if is_own else REPLACED
         folder.write_mark(copy._replace(receiving=True))
         try:
             folder.fetch_files(node, backups)
@@ -391,6 +407,8 @@ class Owner:
         self.has_changes = True
         self.current: dict[str, float] = {}
         """The nodes that have the current round, each with the time at which it is sent again."""
+        self.compared: set[str] = set()
+        """The nodes with which the contents of all files were compared in this run."""
         self.copied_s = dict(copy.copied_s)
         self.reported_s, self.finished_s = 0.0, time.monotonic()
         self.over, self.lock = threading.Event(), threading.Lock()
@@ -419,11 +437,13 @@ class Owner:
     def run_round(self, nodes: Sequence[str], *, is_last: bool = False) -> None:
         """Bring the nodes up to date. Raises only if the cluster does not answer, or the resource is stopping."""
         self.record()  # No round begins while a node that lacks the previous one counts as in sync.
+        if not self.has_own_directory():
+            return  # The resource fails, and the other nodes take over with their last round.
         began_s, problem = int(time.time()), ""
         try:
             self._prepare()
         except FAILURES as error:
-            self.current, self.has_changes, problem = {}, True, str(error)
+            self.current, self.compared, self.has_changes, problem = {}, set(), True, str(error)
         self.copied_s[self.resource.node_name.casefold()] = began_s
         for node in nodes:
             failure = problem or self._update(node, began_s)
@@ -440,10 +460,16 @@ class Owner:
         if is_last or not self.reported_s or self.finished_s - self.reported_s >= REPORT_S:
             self._report()
 
+    def has_own_directory(self) -> bool:
+        """Return whether the directory is still the one with which this run has begun."""
+        try:
+            return self.folder.own_mark().runs[-1:] == self.copy.runs[-1:]
+        except FAILURES:
+            return False
+
     def _prepare(self) -> None:
-        if self.folder.own_mark().runs[-1:] != self.copy.runs[-1:]:
-            raise RuntimeError(f"{self.folder.path}/{MARK} was replaced. Check the files, and restart the resource")
-        if self.folder.act("prepare") or self.has_changes:
+        are_current = not self.has_changes and self.current.keys() == set(self.folder.peers)
+        if self.folder.act("prepare", "current" if are_current else "behind") or self.has_changes:
             self.current, self.has_changes = {}, True
             self.copy = self.copy._replace(round=self.copy.round + 1, copied_s=tuple(self.copied_s.items()))
             self.folder.write_mark(self.copy)
@@ -471,7 +497,9 @@ class Owner:
             )
         copied_s = tuple({**self.copied_s, node.casefold(): began_s}.items())
         had_changes, self.has_changes = self.has_changes, True  # A second pass consumes the changes that it finds.
-        self.has_changes = self.folder.send_copy(node, old, self.copy._replace(copied_s=copied_s)) or had_changes
+        new, compares_all = self.copy._replace(copied_s=copied_s), node not in self.compared
+        self.has_changes = self.folder.send_copy(node, old, new, compares_all=compares_all) or had_changes
+        self.compared.add(node)
         if old is not None and old.runs and has_own_data(old, self.copy):
             self.resource.report_event(
                 f"{node} may have had changes that no other node received. The files that were replaced there are in "
@@ -522,7 +550,7 @@ class Owner:
         finally:
             self.lock.release()
         with contextlib.suppress(*FAILURES):  # The copy then counts as one whose owner has crashed.
-            if not self.has_changes:
+            if not self.has_changes and self.has_own_directory():
                 self.folder.act("finish", "contents-a")
                 stopped = self.copy._replace(live=False, contents="contents-a", copied_s=tuple(self.copied_s.items()))
                 self.folder.write_mark(stopped)
@@ -627,7 +655,10 @@ def is_alive(resource: Any) -> bool:
     """Check that the rounds go on."""
     if not owners or owners[0].over.is_set():
         return False
-    owners[0].folder.own_mark()
+    if not owners[0].has_own_directory():
+        raise RuntimeError(
+            f"{owners[0].folder.path}/{MARK} is gone or was replaced, so the directory may be another one"
+        )
     owners[0].check_progress()
     return owners[0].thread.is_alive()
 

@@ -6,6 +6,7 @@ It keeps these in FOLDER/.synced.d, which is not copied:
 
     scan         the files that the last scan found
     databases/   a consistent snapshot of each SQLite database, which is sent in place of the live file
+    doubtful     the changed files whose size and time may hide the change, until all nodes have them
     outgoing/    the list of contents for the node that is being copied to
     contents-*   the list of contents of this node's last whole copy, with which later changes are found and undone
     undo/        what the later passes of an unfinished round have replaced; the first pass uses .replaced
@@ -242,6 +243,24 @@ def ordinary_files(found: Scan) -> Listing:
     return {name: entry for name, entry in found.entries.items() if name not in special}
 
 
+def note_doubtful(current: Scan, previous: Scan, *, keeps_earlier: bool) -> None:
+    """List the files that have changed by more than a write, as by tar: their time may be an old version's."""
+    known = set(read_json(STATE / "doubtful")) if keeps_earlier and previous.began_ns else set()
+    names = [
+        name
+        for name, entry in ordinary_files(current).items()
+        if stat.S_ISREG(entry.mode) and (name in known or may_hide_change(name, current, previous))
+    ]
+    write_file(STATE / "doubtful", json.dumps(names))
+
+
+def may_hide_change(name: str, current: Scan, previous: Scan) -> bool:
+    """Return whether a file has changed, although another node may have a version with its size and time."""
+    entry = current.entries[name]
+    is_written = entry.changed_ns == entry.modified_ns and not is_same_version(entry, previous.entries.get(name))
+    return bool(previous.began_ns) and not is_written and not is_unchanged(name, current.entries, previous)
+
+
 # --- Actions ----------------------------------------------------------------------------------------------------------
 
 
@@ -264,8 +283,11 @@ def write_mark(destination: str, text: str) -> None:
     write_file(Path(destination), text, durably=destination == MARK)
 
 
-def prepare() -> bool:
-    """Scan the directory, and take snapshots of its databases. Returns whether anything has changed."""
+def prepare(nodes: str = "behind") -> bool:
+    """Scan the directory, and take snapshots of its databases. Returns whether anything has changed.
+
+    ``nodes`` is ``current`` if all of them have the previous scan.
+    """
     set_up()
     previous = last_scan()
     current = scan(previous)
@@ -273,6 +295,7 @@ def prepare() -> bool:
     names = (current.entries.keys() | previous.entries.keys()) - shared_memory
     if previous.began_ns and all(is_unchanged(name, current.entries, previous) for name in names):
         return False
+    note_doubtful(current, previous, keeps_earlier=nodes != "current")
     (STATE / "scan").unlink(missing_ok=True)  # It describes the snapshots, which an error would leave incomplete.
     update_snapshots(current, previous)
     write_file(STATE / "database-names", json.dumps(current.databases))
@@ -318,6 +341,12 @@ def differences(contents_name: str) -> tuple[Listing, list[str]]:
 def is_intact(contents_name: str) -> bool:
     """Return whether the files are still the listed ones."""
     return not any(differences(contents_name))
+
+
+def is_touched(contents_name: str) -> bool:
+    """Return whether a file has changed in any way since the list arrived, if only in its mode or owner."""
+    listed_ns = os.lstat(STATE / contents_name).st_ctime_ns
+    return any(entry.changed_ns > listed_ns for entry in list_files().values())
 
 
 def roll_back(contents_name: str, aside: str) -> bool:
@@ -385,6 +414,7 @@ ACTIONS: tuple[Callable[..., object], ...] = (
     verify,
     finish,
     is_intact,
+    is_touched,
     roll_back,
     newest_change,
 )

@@ -146,6 +146,50 @@ def test_changes_on_a_standby_do_not_spread_after_a_move(running, text):
     assert [path.parts[-4] for path in running.site.disk.rglob("stray")] == ["B"]
 
 
+def write_disguised(path, text):
+    """Replace a file by one of the same size and time, as an archive with fixed time stamps does."""
+    status = path.stat()
+    path.write_text(text)
+    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+
+
+def test_a_change_that_keeps_size_and_time_is_copied(running):
+    running.disconnect("C")
+    write_disguised(running["A"] / "page", "2")
+    wait_until(lambda: running.page("B") == "2", "B has it")
+    running.connect("C")
+    wait_until(lambda: running.page("C") == "2" and running.in_sync() == "ABC", "C has caught up")
+    running.stop()
+
+    write_disguised(running["A"] / "page", "3")
+    running.start("A")
+    running.stop()
+
+    assert [running.page(node) for node in "BC"] == ["3", "3"]
+
+
+def test_such_a_change_on_a_standby_is_not_used(running):
+    running.stop()
+    listed_ns = max(path.stat().st_ctime_ns for path in running["B"].glob(".synced.d/contents-*"))
+
+    def is_changed_later():
+        write_disguised(running["B"] / "page", "X")
+        return (running["B"] / "page").stat().st_ctime_ns > listed_ns
+
+    wait_until(is_changed_later, "the clock of the file system has advanced")
+    running.start("B")
+
+    assert (running.page("B"), running.kept("B")) == ("1", ["X"])
+
+
+def test_the_standbys_stay_in_sync_if_the_owner_loses_its_directory(running):
+    running["A"].rename(running["old"])
+    running["A"].mkdir()
+    running.stop()
+
+    assert (running.in_sync(), running.page("B"), list(running["A"].iterdir())) == ("ABC", "1", [])
+
+
 def test_a_damaged_standby_does_not_start_alone_but_one_with_an_added_file_does(running):
     running.stop()
     running.disconnect("A")
