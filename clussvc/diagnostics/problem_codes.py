@@ -81,7 +81,7 @@ GROUPS: Final = {
     "promotion-delayed": "A promotion waits until the replica has applied what it has received.",
     "replica-unreachable": "A replica runs, but cannot take over because a new connection to it fails.",
     "mount-missing": "A resource waits for a mount point that it requires, or that had its data.",
-    "kept-data": "The former data of a replica accumulate, or take much of the free space.",
+    "kept-data": "A replica's former data have commits that the primary lacks, accumulate, or take much space.",
     "replication-degraded no-sync-replica": "Some replicas are not in sync, or none is.",
     "replica-out-of-sync replica-not-streaming": "One replica is not in sync, or receives nothing from the primary.",
     "commits-blocked": "The primary waits for a synchronous replica.",

@@ -23,11 +23,12 @@ from clussvc.linux.storage.mounts import mount_over
 from clussvc.model.messages import encodable
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.model.user_input.phrases import abbreviated
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.monitor.volumes.required_mounts import await_volume
 from clussvc.replication.replica_type import RebuildableType
 from clussvc.replication.rules.takeover import KEPT_DATA
-from clussvc.replication.sdk.kept_data import KeptData
+from clussvc.replication.sdk.kept_data import KeptData, has_lost_commits
 from clussvc.replication.sdk.rebuild_mark import rebuild_mark
 from clussvc.resources.types.base import update_warning, values_of
 
@@ -60,7 +61,9 @@ def data_volume(slot: ResourceSlot) -> DataVolume | None:
 
 
 def kept_data_problem(kept: Sequence[KeptData], free_bytes: int) -> str:
-    """Describe kept data that accumulate, or that are more than half as large as the free space."""
+    """Describe kept data that the primary lacks, that accumulate, or that are over half as large as the free space."""
+    if labels := [data.label for data in kept if has_lost_commits(data.label)]:
+        return f"the kept data {abbreviated(labels, KEPT_SETS_MAX)} may have commits that the primary lacks"
     size_bytes = sum(data.size_bytes for data in kept)
     if len(kept) <= KEPT_SETS_MAX and 2 * size_bytes <= free_bytes:
         return ""

@@ -23,6 +23,9 @@ from clussvc.linux.files import sync_directory
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 
+DIVERGED: Final = "diverged"
+TRANSACTIONS: Final = "transactions"
+"""The reasons of whole data and of single transactions that the primary lacks."""
 EXPENDABLE_SETS_MAX: Final = 2
 RESERVE_BYTES: Final = 64 << 20
 """The space that must stay free after a copy, so that the server can start and write its log."""
@@ -129,6 +132,11 @@ def make_room(
 def is_expendable(label: str) -> bool:
     """Return whether the cluster may delete the kept data with this label."""
     return _EXPENDABLE.fullmatch(label) is not None
+
+
+def has_lost_commits(label: str) -> bool:
+    """Return whether the kept data with this label may have acknowledged commits that the primary lacks."""
+    return label.startswith((f"{DIVERGED}-", f"{TRANSACTIONS}-")) and not is_expendable(label)
 
 
 def _age_order(data: KeptData) -> tuple[str, int]:

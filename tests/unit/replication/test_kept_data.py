@@ -4,7 +4,16 @@ import pytest
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.replication.sdk.kept_data import RESERVE_BYTES, is_expendable, kept_path, list_kept, make_room, new_label
+from clussvc.monitor.volumes.data_volume import kept_data_problem
+from clussvc.replication.sdk.kept_data import (
+    RESERVE_BYTES,
+    KeptData,
+    is_expendable,
+    kept_path,
+    list_kept,
+    make_room,
+    new_label,
+)
 
 MIB = 1 << 20
 PROTECTED = "diverged-20250101T000000"
@@ -45,3 +54,17 @@ def test_a_copy_that_cannot_fit_is_refused_and_deletes_nothing(data):
 def test_data_are_expendable_only_on_request(tmp_path):
     assert not is_expendable(new_label(tmp_path / "data", "diverged"))
     assert is_expendable(new_label(tmp_path / "data", "diverged", expendable=True))
+
+
+@pytest.mark.parametrize(
+    ("label", "is_reported"),
+    [
+        ("diverged-20270101T000000", True),
+        ("transactions-20270101T000000", True),
+        ("transactions-20270101T000000.expendable", False),
+        ("before-restore", False),
+    ],
+)
+def test_a_single_small_set_is_a_problem_only_if_the_primary_lacks_its_commits(label, is_reported):
+    kept = KeptData(label=label, path="", size_bytes=1)
+    assert is_reported == bool(kept_data_problem([kept], free_bytes=100))

@@ -20,7 +20,7 @@ from clussvc.resources.types.postgresql.server.data_directory import refuse_seco
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 
 STAGED: Final = "restore"
-DIVERGED: Final = "diverged"
+DIVERGED: Final = shared.DIVERGED
 """Begins the label of whole data that may have acknowledged commits which the primary lacks."""
 REPLACED: Final = "replaced"
 """Begins the label of whole data that the cluster did not create, and could not repair."""
