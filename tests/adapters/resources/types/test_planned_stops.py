@@ -30,7 +30,6 @@ OWN_TIMEOUT = {
     "Container": "StopTimeout",
     "Notify Command": "_timeout_ms",
     "OCF Agent": "run_long_action",
-    "Scheduled Task": "_stop_timeout_ms",  # test_scheduled_task.py stops real runs.
 }
 DELEGATES = {
     "PostgreSQL Copy": "shut_down",
