@@ -212,13 +212,14 @@ def test_the_old_version_returns_without_the_node_that_ran_pg_upgrade(database, 
 
 def test_a_start_of_the_old_version_without_the_node_that_was_upgraded_is_respected(database, upgrade):
     primary = database.primary
-    other = next(node for node in database.lab.nodes if node is not primary)
+    other, third = (node for node in database.lab.nodes if node is not primary)
     assert run_one_step(other, *upgrade) and run_one_step(other, *upgrade)
     assert "18" == shell(primary, f"cat {MOUNT_POINT}/data/PG_VERSION")
     database.command("res", "SQL Copy", "/priv", "ProgramFolder=")
     database.command("res", "SQL Leader", f"/forceleader:{other.name}", "/yes")
     for group in ("SQL Copies", "SQL"):
         database.command("group", group, f"/online:{other.name}", "/wait:60")
+    database.command("group", "SQL Copies", f"/online:{third.name}", "/wait:60")  # Commits need a replica.
     sql(database, "insert into commits values (7)")
 
     assert "the upgrade cannot continue" in run(other, *upgrade, status=1)
