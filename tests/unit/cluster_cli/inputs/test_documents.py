@@ -96,7 +96,7 @@ def test_a_byte_order_mark_selects_the_encoding(tmp_path: Path, encoding: str) -
         ("v" * 100_000, "100,663,296 characters"),
         (f"{{? '{'k' * 100_000}' : 1}}", "100,663,296 characters"),
         (f"{{<<: {{? '{'k' * 100_000}' : 1}}}}", "100,663,296 characters"),
-        (str(dict.fromkeys(range(500), 1)), "475,000 keys"),
+        (str(dict.fromkeys(range(500), 1)), "485,000 keys"),
         (str([1] * 1_000), "1,250,000 values"),
         (str([[]] * 500), "275,000 lists and mappings"),
         ("[" * 100 + "]" * 100, "64 levels"),
