@@ -69,6 +69,7 @@ CALLS = {
     "process.wait": {"limit_ms": 1},
     "raise_warning": {"key": "key", "text": "text"},
     "clear_warning": {"key": "key"},
+    "report_disk_protection": {"protected": True},
     "report_event": {"text": "text", "error": False},
     "report_progress": {"checkpoint": 1},
     "failed": {"why": "text"},
