@@ -207,7 +207,7 @@ def test_a_forced_node_overwrites_the_other_only_once_that_is_erased(mirror):
     mirror.pair.heal("replication")
     wait_for(lambda: "forced promotion left out" in owner.check("cluster status || true"), "the disk is kept")
     owner.check(f"cluster group stop 'DATA Mirror' --node {owner.name} --force --wait")
-    saved = "mkdir -p /mnt/kept; mount -o ro,norecovery /dev/mapper/data /mnt/kept; md5sum /mnt/kept/file"
+    saved = "mkdir -p /mnt/kept; mount -r -t ext4,xfs /dev/mapper/data /mnt/kept; md5sum /mnt/kept/file"
     assert left_out.split()[0] == owner.check(f"{saved}; umount /mnt/kept").split()[0]
     erase(owner, "/dev/mapper/data")
     owner.check("cluster group clear-failures 'DATA Mirror' && cluster group start 'DATA Mirror' --wait")

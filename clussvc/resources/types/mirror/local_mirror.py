@@ -349,8 +349,8 @@ class LocalMirror:
     def _keep_disk(self) -> None:
         disk = self.device.disk
         self._resource.failed(
-            f"{disk} has writes that a forced promotion left out, and is kept. Copy what you need (mount -o"
-            f" ro,norecovery), erase it and start the replica: {backing_disk.erase_command(disk)}"
+            f"{disk} has writes that a forced promotion left out, and is kept. Copy what you need (mount -r"
+            f" -t ext4,xfs), erase it and start the replica: {backing_disk.erase_command(disk)}"
         )
         self._stopping = True
 
