@@ -264,6 +264,8 @@ def primary_view(
     target = group.move.to if group.move else None
     is_proven = target is not None and target in reports and reports[target].reached_term == primary.term
     comparison = open_comparison(config, primary)
+    _, last = last_primary(config, primary)
+    running = {config.node_name(other) for other in reports if other != node}
     return PrimaryView(
         attribute=member_attribute(primary.id),
         term=primary.term,
@@ -275,6 +277,7 @@ def primary_view(
         successor=config.node_name(target) if is_proven and target not in primary.in_step else "",
         has_sync_set=bool(primary.in_step) and not uses_scores(config, primary),
         delay=comparison.delay(config.node_name(node)) if comparison else "",
+        spares=tuple(name for name in last.spares if name in running) if last else (),
     )
 
 

@@ -174,3 +174,5 @@ class PrimaryView:
     has_sync_set: bool = False
     delay: str = ""
     """What the comparison of the replicas waits for before this node can be promoted."""
+    spares: tuple[str, ...] = ()
+    """The other nodes whose replicas run, and were spares of the last primary."""

@@ -286,7 +286,10 @@ class SyncSetKeeper(ABC):
                 step = self._acknowledgers.postpone(step, self._rule, self._counted)
                 if step == self._rule:
                     return False
+            newcomers = step.replicas - self._rule.replicas - self._counted
             self._require(step)
+            if self._acknowledgers is not None:
+                self._acknowledgers.invite(newcomers, monotonic_ms())
         elif step is not None:
             if self._proposed is None and len(step.nodes) == 1 < len(self._agreed.nodes) and not was_answered:
                 # A primary that receives nothing can still send. It must not remove its last possible successor.
@@ -348,6 +351,4 @@ class SyncSetKeeper(ABC):
         """Make every commit follow this rule, and return when that is effective."""
         self._has_set_rule, self._mark = False, None
         self.set_commit_rule(rule)
-        if self._acknowledgers is not None:
-            self._acknowledgers.invite(rule.replicas - self._rule.replicas - self._counted, monotonic_ms())
         self._has_set_rule, self._rule = True, rule

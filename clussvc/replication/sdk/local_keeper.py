@@ -10,7 +10,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import SPARES_MAX, PrimaryRecord
 from clussvc.replication.replica_type import ReplicaType
-from clussvc.replication.rules.durability import CommitRule
+from clussvc.replication.rules.durability import CommitRule, commit_rule
 from clussvc.replication.rules.replica_lag import Observation
 from clussvc.replication.sdk.keeper import SyncSetKeeper
 from clussvc.resources.types.base import STILL_RUNNING, Copies, Resource
@@ -37,6 +37,10 @@ class LocalKeeper(SyncSetKeeper):
         self._is_record_written = True
         self._write_record = write_record
         self._rule_lock = threading.Lock()
+
+    def apply_first_rule(self) -> None:
+        """Make commits wait for the synchronous set and the record's acknowledgers, until they count as lost."""
+        self._require(commit_rule(self._mode, self._counted.union(self._record.acknowledgers), self._agreed))
 
     def observe_replicas(self) -> Observation:
         """Ask the replica."""

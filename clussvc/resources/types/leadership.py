@@ -172,14 +172,20 @@ class Leadership(ResourceType):
         if position is None or len(position) > POSITION_LENGTH_MAX:
             problem = f"replication_position must return text of at most {POSITION_LENGTH_MAX} characters"
             raise ClusterError("cannot-lead", problem)
-        acknowledgers = tuple(others) if limit else ()
+        acknowledgers = tuple(others or self._needed_spares(view))[:limit] if limit else ()
         record = PrimaryRecord(term=copies.term, position=position, limit=limit, acknowledgers=acknowledgers)
         write_record(record)
         if copies.nodes != {me, *others} or (view and view.forced):
             copies = self.resource.tell_copies({me, *others}, term=copies.term)
         self._keeper = keeper = LocalKeeper(self.resource, copies, self._on_deposed, server, record, write_record)
-        keeper.apply_recorded_rule()
+        keeper.apply_first_rule()
         keeper.start()
+
+    def _needed_spares(self, view: PrimaryView | None) -> list[str]:
+        """In strict mode, return the spares that may connect as acknowledgers at once, which saves a reconnection."""
+        if view is None or not Durability.of(self.resource.properties).strict:
+            return []
+        return [name for name in view.spares if name not in self.resource.excluded_nodes]
 
     def _on_deposed(self, reason: str) -> None:
         """Terminate the replica, because the replicated log allows another one to be promoted."""

@@ -21,8 +21,8 @@ from clussvc.global_update.updates import (
 )
 from clussvc.groups.impact.losses import doubtful_switchovers
 from clussvc.groups.switchover import awaits_demotion, forced_position, primary_view
-from clussvc.model.resources.clone_state import member_attribute
-from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, encode_record
+from clussvc.model.resources.clone_state import member_attribute, primary_attribute
+from clussvc.model.resources.switchover import FinalPosition, PrimaryRecord, ReplicaReport, encode_record
 from clussvc.model.states import MoveCause
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
@@ -73,6 +73,15 @@ def test_a_planned_move_needs_the_final_position(cause):
 @pytest.mark.parametrize("cause", [MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE])
 def test_a_failover_needs_none(cause):
     assert 2 == owner(demote(reporting(RUNNING, RUNNING, RUNNING), cause))
+
+
+@pytest.mark.parametrize(("reports", "spares"), [(3, ("NODE3",)), (2, ())])
+def test_a_successor_learns_which_other_spares_still_run(reports, spares):
+    world = reporting(*[RUNNING] * reports)
+    world.config = replace(world.config, level=3)
+    last = PrimaryRecord(term=1, limit=1, spares=("NODE2", "NODE3"))
+    world.do(SetNodeAttributes(node=1, values={primary_attribute("LEAD"): encode_record(last)}))
+    assert spares == primary_view(world.config, world.config.resources["LEAD"], 2, bool).spares
 
 
 def test_an_unmet_node_condition_counts_as_a_failure():

@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 import random
 import threading
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -20,6 +20,7 @@ from clussvc.model.resources.replicas import WalPosition
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView
 from clussvc.monitor.calls.replica_reporter import ReplicaReporter
 from clussvc.plugin.replication import CommitRule, Copies, Leadership, Observation, ReplicaConnection, ReplicaType
+from clussvc.replication.rules.acknowledgers import INVITATION_TIMEOUT_MS
 from clussvc.replication.sdk import keeper
 from clussvc.replication.sdk.switchover import SwitchoverLink
 
@@ -227,7 +228,8 @@ class World:
         replica = SimpleNamespace(
             runs=False, remains={}, promote=server.promote, replication_position=server.replication_position
         )
-        self.leadership._lead(replica, server, Copies(nodes=self.agreed, term=self.term, down=down), VIEW)
+        view = replace(VIEW, spares=tuple(name for name in NAMES if name not in {server.name, *self.agreed}))
+        self.leadership._lead(replica, server, Copies(nodes=self.agreed, term=self.term, down=down), view)
 
     def run(self, steps):
         for _ in range(steps):
@@ -269,8 +271,8 @@ def test_the_model_detects_a_broken_guarantee(bug, monkeypatch):
         list(runs)
 
 
-def settled(monkeypatch):
-    world = World(0, 1, monkeypatch)
+def settled(monkeypatch, *, strict=False):
+    world = World(0, 1, monkeypatch, strict=strict)
     world.heal()
     world.run(200)
     (acknowledger,) = world.agreed - {world.primary.name}
@@ -288,6 +290,33 @@ def test_no_commit_waits_for_a_replica_that_ignores_its_invitation(monkeypatch):
     invitations = [call.args[0] for call in rules.mock_calls if deaf.name in call.args[0].replicas]
     assert [CommitRule(replicas=frozenset({deaf.name}))] == invitations
     assert {world.primary.name, willing.name} == world.agreed
+
+
+def fail_over(world):
+    """Crash the primary for good, promote its acknowledger, and return the spares."""
+    world.primary.up, world.primary.start, world.primary = False, ignore, None
+    spares = [server for name, server in world.servers.items() if name not in world.agreed]
+    world.elect()
+    return spares
+
+
+@pytest.mark.parametrize("strict", [False, True])
+def test_a_promotion_invites_a_spare_if_commits_would_block_without_one(strict, monkeypatch):
+    world, successor = settled(monkeypatch, strict=strict)
+    spare, _ = fail_over(world)
+    invited = (spare.name,) if strict else ()
+    assert invited == world.record.acknowledgers
+    assert CommitRule(replicas=frozenset(invited), count=int(strict)) == successor.rule
+    assert {successor.name} == world.agreed
+
+
+def test_a_spare_that_was_lost_with_the_primary_delays_commits_only_briefly(monkeypatch):
+    world, successor = settled(monkeypatch, strict=True)
+    lost, other = fail_over(world)
+    lost.up, lost.start, deadline_ms = False, ignore, world.now_ms + INVITATION_TIMEOUT_MS // 2
+    while world.now_ms < deadline_ms:
+        world.run(1)
+    assert {successor.name, other.name} == world.agreed
 
 
 def test_a_replica_that_is_behind_leaves_the_set_when_the_rule_was_bypassed(monkeypatch):
