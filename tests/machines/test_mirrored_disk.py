@@ -134,9 +134,15 @@ def test_the_guide_works_as_written_and_its_disks_can_be_used_again(pair):
     first.check("cluster group stop OLD --wait && cluster group stop 'OLD Mirror' --wait --force")
 
 
+def wait_for_rate(mirror, rate_mb):
+    command = f"drbdsetup show --show-defaults | grep -E 'c-max-rate\\s+{rate_mb * 1024}k'"
+    wait_for(lambda: not any(each.run(command).returncode for each in mirror.pair.machines), "DRBD has the rate")
+
+
 def test_a_resynchronisation_shows_its_progress(mirror):
     owner, standby = mirror.wait_in_sync()
     owner.check("cluster resource set 'DATA Disk Replica' ResyncRateMB=1")
+    wait_for_rate(mirror, 1)
     mirror.pair.cut("replication")
     checksum = mirror.write(owner, 30)
     mirror.wait_alone(owner)
@@ -148,6 +154,7 @@ def test_a_resynchronisation_shows_its_progress(mirror):
 
     mirror.wait("progress shows", lambda _, ends: "% done" in ends[standby.name]["status"])
     owner.check("cluster resource unset 'DATA Disk Replica' ResyncRateMB")
+    wait_for_rate(mirror, 100)
     mirror.wait_in_sync()
     mirror.assert_has(standby, checksum)
 

@@ -99,6 +99,11 @@ def load() -> int:
     return int(found[1]) if found else 8
 
 
+def _rate_options(rate_mb: int) -> dict[str, str]:
+    least_kb = max(rate_mb * 1024 // 10, 250)
+    return {"resync-rate": f"{rate_mb}M", "c-max-rate": f"{rate_mb}M", "c-min-rate": f"{least_kb}k"}
+
+
 def _endpoint(address: str, port: int, separator: str) -> str:
     return f"ipv6{separator}[{address}]:{port}" if ":" in address else f"ipv4{separator}{address}:{port}"
 
@@ -157,6 +162,7 @@ class Device:
         Longer intervals would delay failure detection and reconnects. A shorter timeout would drop a peer that is slow.
         """
         is_9, fencing = self.version >= 9, "fencing resource-and-stonith;"
+        rates = " ".join(f"{name} {value};" for name, value in _rate_options(rate_mb).items())
 
         def section(name: str, address: str, node_id: int) -> str:
             return (
@@ -174,7 +180,7 @@ resource {self.name} {{
   }}
   disk {{
     on-io-error call-local-io-error; {"" if is_9 else fencing}
-    resync-rate {rate_mb}M; c-max-rate {rate_mb}M; c-min-rate {max(rate_mb * 1024 // 10, 250)}k; c-fill-target 1M;
+    {rates} c-fill-target 1M;
   }}
   net {{
     protocol C; {fencing if is_9 else ""}
@@ -259,9 +265,16 @@ resource {self.name} {{
         """Delete the configuration file, which holds the secret."""
         self._config_file.unlink(missing_ok=True)
 
-    def apply_options(self) -> None:
-        """Apply the disk options of the configuration file."""
-        self._adm("peer-device-options" if self.version >= 9 else "disk-options")
+    @property
+    def _peer_device(self) -> tuple[str, ...]:
+        """The arguments by which drbdsetup names the replication of this device."""
+        return (self.name, str(1 - self._node_id), "0") if self.version >= 9 else (str(self.port),)
+
+    def set_rate(self, rate_mb: int) -> None:
+        """Limit the speed of resynchronisations. ``drbdadm disk-options`` would ignore the configuration file."""
+        command = "peer-device-options" if self.version >= 9 else "disk-options"
+        options = [f"--{name}={value}" for name, value in _rate_options(rate_mb).items()]
+        _must("drbdsetup", command, *self._peer_device, *options)
 
     def resize(self) -> None:
         """Grow the device to the size of the smaller disk."""
@@ -269,8 +282,7 @@ resource {self.name} {{
 
     def verify(self) -> None:
         """Start comparing the two disks from their beginning."""
-        which = (self.name, str(1 - self._node_id), "0") if self.version >= 9 else (str(self.port),)
-        _must("drbdsetup", "verify", *which, "--start=0")
+        _must("drbdsetup", "verify", *self._peer_device, "--start=0")
 
     def verified_percent(self) -> int | None:
         """Return the progress of a comparison, if DRBD reports it."""

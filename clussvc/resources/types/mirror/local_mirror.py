@@ -303,7 +303,7 @@ class LocalMirror:
             return False
         self.settings = replace(self.settings, rate_mb=rate_mb)
         self._write_config()
-        self.device.apply_options()
+        self.device.set_rate(rate_mb)
         return True
 
     def _apply_settings(self) -> bool:
