@@ -29,6 +29,10 @@ def client_of(node):
     return connect(socket_path=str(node.folder / "s"))
 
 
+def instance_nodes(client):
+    return {instance["node"] for instance in client.send(api.group.status("WEB"))[0]["instances"]}
+
+
 def test_the_next_coordinator_finishes_the_operation_of_a_killed_one(nodes, tmp_path):  # noqa: F811
     name = nodes[0].ask("cluster")["coordinator"]
     coordinator = next(node for node in nodes if node.name == name)
@@ -38,13 +42,14 @@ def test_the_next_coordinator_finishes_the_operation_of_a_killed_one(nodes, tmp_
     with client_of(others[0]) as client:
         client.send(api.group.create("WEB"))
         client.send(api.group.set_owners("WEB", [node.name for node in others]))
+        client.send(api.resource.create("App", "Generic Script", "WEB"))
+        client.send(api.resource.set_private("App", values, []))
+        client.send(api.resource.remove_owner("App", coordinator.name))
         client.send(
             api.group.set_properties("WEB", [assigned("GroupType", "parallel"), assigned("MaxInstances", 2)], [])
         )
         client.send(api.group.set_properties("WEB", [assigned("MinHealthyTime", 1)], []))
-        client.send(api.resource.create("App", "Generic Script", "WEB"))
-        client.send(api.resource.set_private("App", values, []))
-        client.send(api.resource.remove_owner("App", coordinator.name))
+        wait_until(lambda: instance_nodes(client) == {node.name for node in others}, "both instances are placed")
         client.send(api.group.online("WEB"))
         assert client.wait_for("group online", "WEB", limit_s=60)["progress"] == "done"
         (tmp_path / "starts").write_text("")
