@@ -37,7 +37,7 @@ def create(cluster: Cluster, group: str, shares: Sequence[str]) -> None:
     cluster.command("group", group, "/create", f"/node:{node.name}", "/template:file-server", *values)
     cluster.command("resource", f"{group} Share", "/delete")
     for name in shares:
-        properties = (f"ShareName={name}", f"Path={name}", "Guest=1")
+        properties = (f"ShareName={name}", f"Path={name}", "Guest=1", "Security=Everyone,grant,C")
         cluster.command("resource", name, "/create", f"/group:{group}", "/type:File Share", "/priv", *properties)
         cluster.command("resource", name, f"/adddep:{group} Server")
     cluster.command("resource", f"{group} Disk", "/online", "/wait:180")

@@ -36,7 +36,7 @@ def _serve(lab: Lab) -> None:
     command("resource", "start", "FILES Server", "--timeout", "120")
     for name, setting in (("through", "WriteThrough=1"), ("cached", "WriteThrough=0")):
         lab[1].run("install", "-d", "-m", "777", f"{DISK}/{name}").check_returncode()
-        values = (f"ShareName={name}", f"Path={name}", "Guest=1", setting)
+        values = (f"ShareName={name}", f"Path={name}", "Guest=1", "Security=Everyone,grant,C", setting)
         command("resource", "create", name, "--group", "FILES", "--type", "File Share", *values)
         command("resource", "add-dependency", name, "FILES Server")
         command("resource", "start", name, "--timeout", "120")

@@ -18,6 +18,7 @@ from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC, second_user_refus
 from clussvc.admin.checks.storage.unprotected_disks import consent_refusal
 from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
+from clussvc.admin.violations import violation_refusal
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.api.requests import Change, Plain
 from clussvc.codec import encode_proposal
@@ -27,8 +28,10 @@ from clussvc.global_update.updates import (
     AddPossibleOwner,
     Batch,
     CreateResource,
+    DeleteResource,
     MoveResource,
     Proposal,
+    RemoveDependency,
     SetAllOwners,
     SetResourceProperties,
     Update,
@@ -62,6 +65,7 @@ _READ_ONLY_METHODS: Final = (
     "round_trips_ms",
 )
 _MAY_CLAIM: Final = (CreateResource, SetResourceProperties, AddDependency, AddPossibleOwner, SetAllOwners, MoveResource)
+_MAY_VIOLATE: Final = (*_MAY_CLAIM, RemoveDependency, DeleteResource)
 _SUPPOSED_SECTORS: Final = 1 << 28
 """The size that a preview assumes for a quorum disk: enough for the largest log."""
 
@@ -152,13 +156,17 @@ class WhatIfRun(DryRun):
 
 
 def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]) -> Report | None:
-    """Refuse a change outside a batch that gives an object a second claim."""
-    if not any(isinstance(part, _MAY_CLAIM) for part in flattened(update)):
+    """Refuse a change outside a batch that gives an object a second claim, or adds a violation."""
+    parts = [*flattened(update)]
+    if not any(isinstance(part, _MAY_VIOLATE) for part in parts):
         return None
     dry_run = DryRun(access)
     before = dry_run.config()
     dry_run.execute(update)
     after = dry_run.config()
+    refusal = violation_refusal(access, before, after)
+    if refusal or not any(isinstance(part, _MAY_CLAIM) for part in parts):
+        return refusal
     refusal = claim_refusal(access, before, after, notes, complete=False)
     refusal = refusal or second_user_refusal(access, before, after, restoring=False)
     return refusal or consent_refusal(access, before, after)
@@ -209,10 +217,11 @@ def prepare(
 def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry_run: DryRun) -> Report | None:
     """Judge the configuration that a batch produces. A restore is refused only for the quorum disk."""
     conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
+    violation = violation_refusal(access, before, after)
     if not dry_run.restoring:
-        refusal = conflict or second_user_refusal(access, before, after, restoring=False)
+        refusal = conflict or violation or second_user_refusal(access, before, after, restoring=False)
         return refusal or consent_refusal(access, before, after)
-    for refusal in filter(None, (conflict, consent_refusal(access, before, after))):
+    for refusal in filter(None, (conflict, violation, consent_refusal(access, before, after))):
         dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
     return second_user_refusal(access, before, after, restoring=True)
 

@@ -76,6 +76,7 @@ class Probes:
     claims_error: str = ""
     verdicts: Mapping[ResourceId, Answer] = field(default_factory=dict)
     """What the types say about the stored values."""
+    violations: Mapping[ResourceId, Answer] = field(default_factory=dict)
     subnet_remedies: Mapping[str, str] = field(default_factory=dict)
     """The remedy for each of these addresses on a node that lacks its subnet."""
     stored: Config | None = None

@@ -17,6 +17,7 @@ from clussvc.resource_manager.hooks.results import (
     OpenPort,
     ResourceProblem,
     Verdict,
+    Violation,
 )
 from clussvc.resource_manager.hooks.views import Change, ClusterView, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo
@@ -69,6 +70,7 @@ __all__ = [
     "StateChangeReason",
     "Trial",
     "Verdict",
+    "Violation",
     "advice",
     "command",
     "missing",

@@ -38,6 +38,28 @@ def test_rights_per_share_and_client(site):
     wait_until(lambda: rights(site, "/hr") == [NOBODY, "none", NOBODY], "the new rights apply")
 
 
+@pytest.mark.parametrize(
+    ("access", "admits_users"),
+    [
+        ({}, False),
+        ({"Access": ("10.77.0.0/24", "grant", "C")}, False),
+        ({"ShareAccess": ("data 10.77.0.0/24(rw)",)}, False),
+        ({"ShareAccess": ("data 10.77.0.0/24(rw,insecure)",)}, True),
+    ],
+    ids=["no list", "Access", "ShareAccess", "insecure"],
+)
+def test_only_root_on_a_client_can_speak_for_its_users(site, access, admits_users):
+    nfs = share(site, **access)
+    site.run("install", "-o", "2001", "-m", "600", site.disk / "hr/file", site.disk / "data/pay")
+    site.online(nfs)
+    as_nobody = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
+
+    for version in (3, 4):
+        read = ("nfs-cat", f"nfs://{FIRST}/data/pay?version={version}&uid=2001")
+        assert site.run(*read) == "hr"
+        assert admits_users == (site.run(*as_nobody, *read, check=False) == "hr")
+
+
 def test_ipv6_networks_with_long_prefixes(site):
     for address in ("fd77::51", "fd77::161", "fd77::261"):
         site.run("ip", "address", "replace", f"{address}/64", "dev", "eth0", "nodad")

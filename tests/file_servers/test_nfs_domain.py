@@ -20,7 +20,9 @@ def test_a_domain_user_has_the_ids_of_smb_on_every_node(domain_lab, dc):
     for node in domain_lab.nodes:
         assert not node.run("useradd", "--uid", "2001", "anna").returncode  # Another person.
     server = JoinedServer(cluster).join()
-    values = ("ShareName=data", "Path=data", "Versions=3,4", "Version3Locks=0")
+    values = ("ShareName=data", "Path=data", "Versions=3,4", "Version3Locks=0", "Access=Everyone,grant,C")
+    values += ("Settings=MDCACHE.Dir_Chunk=0", "ShareSettings=data:Attr_Expiration_Time=0")
+    server.ok("res", f"{server.name} Share", "/priv", "Settings=oplocks = no")
     server.ok("res", "NFS", "/create", f"/group:{server.name}", "/type:NFS Share", "/priv", *values)
     server.ok("res", "NFS", "/priv", "SecurityFlavors=krb5", "Keytab=.samba/krb5.keytab")
     server.ok("res", "NFS", f"/adddep:{server.resource}")

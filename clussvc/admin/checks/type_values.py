@@ -95,10 +95,18 @@ def with_initial_values(access: ClusterAccess, config: Config, resource: Resourc
     """Return the private properties of a new resource, with those that its type wants to store from the start."""
     desired = replace(resource, private={name: value for name, value in given.items() if value is not None})
     (answer,) = access.call_hook(config, HookCall(hook="initial_values", resources=(desired,)))
-    present = given
-    if isinstance(access, DryRun) and access.restoring:  # The resource is not new, and has run with the defaults.
-        present = complete_private(type_of(config, desired), desired.private)
-    return {**given, **{name: value for name, value in answer.values.items() if present.get(name) in (None, "")}}
+    initial = {name: value for name, value in answer.values.items() if given.get(name) in (None, "")}
+    if isinstance(access, DryRun) and access.restoring:  # The resource is not new, and has run with its settings.
+        info = type_of(config, desired)
+        present = complete_private(info, desired.private)
+        initial = {name: value for name, value in initial.items() if info.state_of(name) and not present.get(name)}
+    return {**given, **initial}
+
+
+def initial_properties(access: ClusterAccess, config: Config, resource: Resource) -> set[str]:
+    """Return the stored properties whose values the type would also give to a new resource."""
+    (answer,) = access.call_hook(config, HookCall(hook="initial_values", resources=(resource,)))
+    return {name for name, value in answer.values.items() if resource.private.get(name) == value}
 
 
 def verdict_notes(access: ClusterAccess, before: Config, after: Config) -> Iterator[str]:

@@ -65,25 +65,42 @@ from clussvc.resource_manager.dependency import dependents_first, disabled_resou
 from clussvc.resource_manager.known_types import find_type, type_of
 
 
-def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[tuple[str, str]] = ()) -> list[Change]:
+def changes_to(
+    config: Config,
+    document: Plain,
+    *,
+    prune: bool,
+    gone: Iterable[tuple[str, str]] = (),
+    initial: Callable[[Resource], set[str]] | None = None,
+) -> list[Change]:
     """Return the changes that make the configuration match the document, in a valid order; none if it already does.
 
     ``gone`` has the kinds and names of further objects to delete. Raises BadDocument if the document is malformed.
-    Values are validated later, by the changes themselves.
+    Values are validated later, by the changes themselves. ``initial`` returns the private properties that a resource
+    would get if the document created it, which are not pruned.
     """
     document = checked(document)
     check_keywords(document.get("groups", {}))
-    return [*_Planner(config, document, prune=prune, gone={*gone}).changes()]
+    return [*_Planner(config, document, prune=prune, gone={*gone}, initial=initial).changes()]
 
 
 class _Planner:
     """Computes the difference between one document and one configuration."""
 
-    def __init__(self, config: Config, document: Plain, *, prune: bool, gone: set[tuple[str, str]]) -> None:
+    def __init__(
+        self,
+        config: Config,
+        document: Plain,
+        *,
+        prune: bool,
+        gone: set[tuple[str, str]],
+        initial: Callable[[Resource], set[str]] | None,
+    ) -> None:
         self._config = config
         self._document = document
         self._prune = prune
         self._gone = gone
+        self._initial = initial
 
     def _section(self, name: str) -> Mapping[str, Plain]:
         return {each: entry or {} for each, entry in (self._document.get(name) or {}).items()}
@@ -422,7 +439,9 @@ class _Planner:
         named = {name.casefold() for name in entry} | hidden
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, item)}
         if self._prune and whole:
-            yield from ((name, None) for name in item.private if name.casefold() not in named | secret)
+            unnamed = [name for name in item.private if name.casefold() not in named | secret]
+            kept = self._initial(item) if unnamed and self._initial and isinstance(item, Resource) else set()
+            yield from ((name, None) for name in unnamed if name not in kept)
 
 
 def _check_mappings(resource: str, info: TypeDeclaration, common: Plain, private: Plain) -> None:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
+from clussvc.admin.checks.type_values import initial_properties
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.document.desired_states import with_inherited_states
@@ -212,7 +214,8 @@ class ConfigurationHandler(Handler):
                 document = with_inherited_states(self.config, with_defaults(document, self.config), prune=prune)
                 groups = document.get("groups", {})
                 notes = correct_primary_addresses(self.config, groups)
-                changes = changes_to(self.config, document, prune=prune)
+                initial = partial(initial_properties, self.access, self.config)
+                changes = changes_to(self.config, document, prune=prune, initial=initial)
                 return changes, [*notes, *document_notes(self.config, groups)][:20]
             return self._changes_to_event(cursor)
         except BadDocument as problem:

@@ -60,6 +60,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from mount_findings(config, probes.groups)
     yield from claim_findings(config, probes)
     yield from verdict_findings(config, probes.verdicts)
+    yield from verdict_findings(config, probes.violations)
     yield from suspension_findings(config, probes.groups, probes.suspension)
     yield from wait_findings(snapshot)
     yield from untested_backups(snapshot)

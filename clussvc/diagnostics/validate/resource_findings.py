@@ -32,7 +32,7 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
 
 def verdict_findings(config: Config, answers: Mapping[ResourceId, Answer]) -> Iterator[Problem]:
     """Yield what the types say about the stored values of these resources. What two of them say is reported once."""
-    reported = set()
+    reported: set[object] = set()
     for key, answer in answers.items():
         resource = config.resources[key]
         subject = about_resource(config, resource, "configuration")
@@ -41,6 +41,10 @@ def verdict_findings(config: Config, answers: Mapping[ResourceId, Answer]) -> It
             yield subject.warning(
                 HOOK_FAILED, summary, "Install a version of its package that works.", cause=answer.error
             )
+        for violation in answer.violations:
+            if violation not in reported:
+                reported.add(violation)
+                yield subject.warning(violation.code, violation.summary, violation.remedy)
         for verdict in answer.verdicts:
             level = Level.FAIL if verdict.kind == "refusal" else Level.WARNING
             if verdict.property:

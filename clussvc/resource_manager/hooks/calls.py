@@ -11,11 +11,13 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.operations import Operation
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict
+from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict, Violation
 from clussvc.resource_manager.known_types import type_of
 
 T = TypeVar("T")
-Hook = Literal["check_change", "initial_values", "find_problems", "host_needs", "node_warnings", "external_log"]
+Hook = Literal[
+    "check_change", "initial_values", "find_problems", "find_violations", "host_needs", "node_warnings", "external_log"
+]
 
 _NODE_FIELDS: Final = ("id", "name", "addresses", "port", "interfaces")
 _GROUP_FIELDS: Final = ("id", "name", "group_type", "instance_of", "instance")
@@ -52,6 +54,7 @@ class Answer:
     verdicts: tuple[Verdict, ...] = ()
     values: Mapping[str, PropertyValue] = field(default_factory=dict)
     problems: tuple[ResourceProblem, ...] = ()
+    violations: tuple[Violation, ...] = ()
     needs: HostNeeds = field(default_factory=HostNeeds)
     log: ExternalLog | None = None
     error: str = ""

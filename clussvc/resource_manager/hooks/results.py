@@ -96,6 +96,20 @@ class ResourceProblem:
             object.__setattr__(self, "action", self.remedy.action)
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Violation:
+    """One result of ``find_violations``: an unsafe configuration that no change may add."""
+
+    code: str
+    """A fixed name for programs, which is the code of the refusal and of the finding in validation."""
+    keys: tuple[str, ...]
+    """Texts that identify it across changes, made of ids and not of names. It is new if none of them is known."""
+    summary: str
+    """What is wrong, as a sentence."""
+    remedy: str
+    """How to make it safe, as a sentence."""
+
+
 @dataclass(frozen=True, slots=True)
 class OpenPort:
     """A port that the firewall must let through. The number 0 is ignored."""

@@ -53,7 +53,7 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.rules.takeover import Backlog
-from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict
+from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.resources.types.config_check import Trial
@@ -380,6 +380,15 @@ class ResourceType(ABC):
 
         Called again whenever the configuration has changed. A change that causes a problem gets a warning. Report what
         the running service shows with ``resource.raise_warning`` instead.
+        """
+        return ()
+
+    @classmethod
+    def find_violations(cls, resource: ResourceView) -> Iterable[Violation]:
+        """Return what is unsafe about the resource, alone or together with others. Must not inspect the machine.
+
+        A change that adds a violation is refused, whether it sets properties or dependencies of any resource of the
+        group. One that is already stored, or is restored, stays in effect, and validation lists it.
         """
         return ()
 

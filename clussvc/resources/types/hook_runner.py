@@ -40,6 +40,8 @@ def _answer(
             return Answer(values=of_type.initial_values(view) or {})
         case "find_problems":
             return Answer(problems=tuple(of_type.find_problems(view) or ()))
+        case "find_violations":
+            return Answer(violations=tuple(of_type.find_violations(view) or ()))
         case "host_needs":
             return Answer(needs=of_type.host_needs(view, cluster.node(call.node)))
         case "node_warnings":

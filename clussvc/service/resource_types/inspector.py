@@ -133,7 +133,7 @@ class TypeInspector:
             reply = self._ask({"ask": "hook", "config": codec.to_plain(visible), "call": codec.to_plain(call)})
             redact = (redactor or Redactor()).redact_nested
             for answer in reply["answers"]:
-                answer |= {key: redact(answer[key]) for key in ("verdicts", "problems", "error")}
+                answer |= {key: redact(answer[key]) for key in ("verdicts", "problems", "violations", "error")}
             return codec.from_plain(list[Answer], reply["answers"])
         except ClusterError as error:
             if error.retryable:

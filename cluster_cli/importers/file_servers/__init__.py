@@ -12,6 +12,7 @@ from typing import Final, Literal
 
 from clussvc.compat.win32 import Win32
 from cluster_cli.importers.file_servers import nfs, samba
+from cluster_cli.importers.file_servers.caches import turn_off_caches
 from cluster_cli.importers.file_servers.directories import Directories
 from cluster_cli.importers.file_servers.findings import Findings
 from cluster_cli.importers.file_servers.nfs import syntax as nfs_syntax
@@ -67,10 +68,11 @@ def translate(sources: Sequence[Source], destination: Destination) -> Plan:
         samba.translate(configuration, plan)
     over_smb = [*map(PurePosixPath, directories.used)]
     nfs.translate(exports, plan)
+    turn_off_caches(plan)
     for export in (each for each in exports if each.path in directories.used):
         path = PurePosixPath(export.path)
         if any(path.is_relative_to(each) or each.is_relative_to(path) for each in over_smb):
-            text = "is also shared over SMB; the two servers do not see each other's share modes and caches"
+            text = "is also shared over SMB; NFS clients ignore share modes, and unsafe caches are turned off"
             findings.note(export.where, f"{export.path} {text}")
         if inner := next((each for each in paths if path in PurePosixPath(each).parents), None):
             text = f"a file system that was mounted below it, perhaps {inner}, is no longer hidden once it is copied"

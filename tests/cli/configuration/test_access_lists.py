@@ -116,7 +116,7 @@ def test_an_export_does_not_fall_back_to_a_general_list(cluster):
     assert "every client could write to /b" in cluster("res R /priv FurtherShares=b=b", status=87)
     cluster("res R /priv FurtherShares=b=b Access=192.0.2.0/24,grant,C")
     assert "/a would admit the clients of Access" in cluster("res R /priv ShareAccess=", status=87)
-    cluster("res R /priv ShareAccess= Access=Everyone,grant,C", "res R /priv Access=")
+    cluster("res R /priv ShareAccess= Access=Everyone,grant,C")
 
 
 def test_a_misspelt_role_is_refused(cluster):

@@ -119,7 +119,7 @@ def point(cluster: Cluster) -> Iterator[Path]:
     cluster.command("group", "FILES", f"/setowners:{first.name},{second.name}")
     cluster.command("res", "FILES Disk", "/online", "/wait:60")
     owner = cluster.lab.named(cluster.query("group", "FILES", on=first)[0]["node"])
-    made = owner.run("sh", "-c", f"mkdir -m 777 {point}/data && echo text > {point}/data/file")
+    made = owner.run("sh", "-c", f"mkdir -m 777 {point}/data {point}/nfs && echo text > {point}/data/file")
     assert 0 == made.returncode, made.stderr
     cluster.command("group", "FILES", "/online", "/wait:60")
     cluster.command("group", "FILES", f"/moveto:{first.name}", "/wait:60")
@@ -189,7 +189,7 @@ def test_an_nfs_client_follows_the_group(cluster: Cluster, point: Path) -> None:
         written.append(name)
         assert {"kept"} == {client("nfs-cat", each) for each in written}
 
-    values = ("ShareName=data", "Path=data", "GracePeriod=0")
+    values = ("ShareName=data", "Path=nfs", "GracePeriod=0", "Access=Everyone,grant,C")
     cluster.command("res", "NFS", "/create", "/group:FILES", "/type:NFS Share", "/priv", *values)
     for below in ("FILES Disk", "FILES IP"):
         cluster.command("res", "NFS", f"/adddep:{below}")

@@ -72,6 +72,7 @@ _PUBLIC_MEMBERS = {
         stop""",
     "UnsafePathError": "",
     "Verdict": "refusal doubt warning note effect needs_level",
+    "Violation": "code keys summary remedy",
     "kinds": "GROUP RESOURCE NODE TEXT PORT SECONDS TIME Number Choice NodePath",
     "units": "",
     "waits": "wait_for require",
@@ -100,8 +101,8 @@ _TYPE_MEMBERS = {
     "further members of a type": """clean service_runs find_running stop_during_start expect processes_only
         suspension_obstacle suspension_limits suspends_first suspend suspend_storage resume_storage resume discard
         remove_addresses cgroups_to_kill""",
-    "hooks of a type": """check_change initial_values find_problems host_needs node_warnings external_log guard_starts
-        ready_calls_api reports_reload checker_ignores must_notice_kill fatal_warnings""",
+    "hooks of a type": """check_change initial_values find_problems find_violations host_needs node_warnings
+        external_log guard_starts ready_calls_api reports_reload checker_ignores must_notice_kill fatal_warnings""",
     "promotion methods": """promote demote follow promotion_obstacle fitness replication_position has_position
         replication_problem connection_problem replay_backlog hasten_replay stop_following""",
 }

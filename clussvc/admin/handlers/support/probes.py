@@ -38,6 +38,9 @@ def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId
         host_warnings=warnings,
         suspension=access.inquire({"topic": "suspension", "groups": groups}),
         verdicts={one.id: answer for one, answer in call_for_each(access.call_hook, config, "check_change", originals)},
+        violations={
+            one.id: answer for one, answer in call_for_each(access.call_hook, config, "find_violations", originals)
+        },
         subnet_remedies=dependency_remedies(config),
         farms={
             farm.resource.id: host_statuses(access, farm.resource, farm.properties) if farm.wanted else {}

@@ -19,7 +19,7 @@ from clussvc.linux.storage.mounts import Mount, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.hooks.results import HostNeeds, Verdict
+from clussvc.resource_manager.hooks.results import HostNeeds, Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server_checks import missing_directory
@@ -34,13 +34,15 @@ from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.durability import directory_risk
 from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
 from clussvc.resources.types.shares.implicit_server import ServerUser
+from clussvc.resources.types.shares.overlaps import cache_conflicts
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.changes import (
     local_account_notes,
+    open_to_guests,
     samba_needs,
     samba_verdicts,
 )
-from clussvc.resources.types.shares.smb_options.properties import SHARE_PROPERTIES, share_problems
+from clussvc.resources.types.shares.smb_options.properties import SHARE_PROPERTIES, WRITE_THROUGH, share_problems
 from clussvc.resources.types.shares.smb_options.server import RELOAD_TIMEOUT_MS
 from clussvc.resources.types.shares.smb_server import (
     PORT,
@@ -167,6 +169,23 @@ class FileShare(ResourceType):
             yield from local_account_notes(change.new)
 
     @classmethod
+    def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
+        """Store WriteThrough, so that a new share does not start without the module that it needs for that."""
+        return {"WriteThrough": 1} if resource.cluster.level >= WRITE_THROUGH.level else {}
+
+    @classmethod
+    def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:
+        """Find guests who can write without a list, and a directory that is also exported over NFS with caches."""
+        yield from open_to_guests(resource)
+        yield from cache_conflicts(resource)
+
+    @classmethod
+    def node_warnings(cls, values: Mapping[str, PropertyValue]) -> Sequence[tuple[str, str]]:
+        """Report a share that would start on this node without the module for writing through."""
+        caveat = checks.write_through_caveat(values, checks.is_installed)
+        return [(f"{caveat}.", f"Set WriteThrough=1, and {checks.modules_remedy()}.")] if caveat else []
+
+    @classmethod
     def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
         """Return Samba's needs."""
         return samba_needs(resource)
@@ -193,6 +212,8 @@ class FileShare(ResourceType):
             return [f"Security: {each}" for each in unknown]
         if directory is not None and trial.online and (reason := GuardedPath(directory).redirection()):
             return [f"Path: {reason}"]
+        if WRITE_THROUGH.name in trial.changed and (caveat := checks.write_through_caveat(values, checks.is_installed)):
+            return [f"WriteThrough: {caveat}; {checks.modules_remedy()}"]
         if trial.online:
             problems = [
                 *checks.obstacles(lines.with_server(values, server), directory),
@@ -274,7 +295,7 @@ class FileShare(ResourceType):
         if obstacles := checks.obstacles(values, self._directory(), is_installed):
             raise ClusterError("not-ready", "; ".join(obstacles))
         if caveat := checks.write_through_caveat(values, is_installed):
-            self.resource.log_warning(caveat)
+            self.resource.log_warning(f"{caveat}: {checks.modules_remedy()}")
         mount = _mount_of(server, self._directory()) if lines.writes_through(values) else None
         update_warning(self.resource, "durability", directory_risk(mount, is_cluster_disk=self._is_on_disk()))
 

@@ -13,7 +13,6 @@ survive a failover:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
@@ -29,14 +28,14 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.nfs.access import Kind, Level, Rule, Squash, by_precedence, from_exports
+from clussvc.resources.types.shares.nfs.access import Kind, Level, Rule, Squash
 from clussvc.resources.types.shares.nfs.base import NfsType
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import (
     MANAGE_GROUPS,
     ROOT_ACCESS,
     STATE_DIRECTORY,
-    access_of,
+    kernel_rules,
     nfs_responds,
     server_name,
 )
@@ -70,8 +69,8 @@ class KernelNFSShare(NfsType):
                 name="Access",
                 kind="M",
                 default=(),
-                doc="CLIENT,grant,RIGHT as for an NFS Share. Clients that are not listed are denied. If empty, "
-                "all can read and write.",
+                doc="CLIENT,grant,RIGHT as for an NFS Share. Clients that are not listed are denied. A new share "
+                "needs it, or Clients.",
             ),
             ROOT_ACCESS,
             PropertyInfo(
@@ -95,7 +94,7 @@ class KernelNFSShare(NfsType):
             ),
             MANAGE_GROUPS,
         ),
-        version=3,
+        version=4,
         fixed_port=2049,
     )
     suspension_limits: ClassVar[str] = "Its server runs in kernel threads, which cannot be frozen."
@@ -111,7 +110,7 @@ class KernelNFSShare(NfsType):
         """Check that the kernel supports the access rights."""
         name = "Clients" if values.get("Clients") else "Access"
         try:
-            rules = _rules(values)
+            rules = kernel_rules(values)
         except ValueError as error:
             return (f"{name}: {error}",)
         problems = [
@@ -133,7 +132,7 @@ class KernelNFSShare(NfsType):
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Check that the directories of a running resource exist, and the names of the clients."""
-        names = check_names(trial, [_rules(values)]) if {"Access", "Clients"} & set(trial.changed) else []
+        names = check_names(trial, [kernel_rules(values)]) if {"Access", "Clients"} & set(trial.changed) else []
         state = root_only_directory(trial, "StateFolder", str(values["StateFolder"]))
         return [*missing_directory(trial, "Path", str(values.get("Path") or "")), *state, *names]
 
@@ -198,7 +197,7 @@ class KernelNFSShare(NfsType):
         if anew:
             self._run("exportfs", "-au")  # The export table survives a crash.
             self._exported = {}
-        rules = _rules(values)
+        rules = kernel_rules(values)
         self._names.refresh([rules])
         self._names.report(self.resource, [rules])
         wanted: dict[str, str] = {}
@@ -223,18 +222,6 @@ class KernelNFSShare(NfsType):
         done = self.resource.run(argv, host_name=host_name)
         if done.status:
             raise ClusterError("start-failed", f"{argv[0]} failed: {done.output}")
-
-
-def _rules(values: Mapping[str, PropertyValue]) -> tuple[Rule, ...]:
-    """Return the access list in the order in which the kernel's server applies it. Raises ValueError."""
-    if clients := str(values.get("Clients") or ""):
-        return from_exports(clients, ("sys",))
-    rules = {}
-    for each in access_of(values):
-        # The addresses and networks of Access apply in the order of the list, and need a reserved port.
-        kind = Kind.NETWORK if each.kind is Kind.ADDRESS else each.kind
-        rules[each.client] = replace(each, kind=kind, rights=replace(each.rights, reserved_port=True))
-    return by_precedence(rules.values())
 
 
 def _client(rule: Rule) -> str:

@@ -87,7 +87,7 @@ class NFSShare(NfsType):
         name="NFS Share",
         description="Directories that NFS clients mount from the address of the group (NFS-Ganesha).",
         private=PROPERTIES,
-        version=3,
+        version=4,
         fixed_port=2049,
         reloadable=True,
     )

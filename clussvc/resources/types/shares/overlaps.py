@@ -1,46 +1,71 @@
-"""Warnings about shared directories that overlap: SMB with NFS, or a share with a server's secrets.
+"""Shared directories that overlap: SMB with NFS, or a share with a server's secrets.
 
 Paths are compared as they are written, so an overlap through a symbolic link or a bind mount is not found.
 """
 
 from __future__ import annotations
 
-import re
+import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import product
 from typing import Final
 
-from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.results import Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, ClusterView, ResourceView
-from clussvc.resources.types.shares.values.samba_settings import by_key, is_false
+from clussvc.resources.types.shares.nfs.exports import GANESHA, KERNEL, exports_of
+from clussvc.resources.types.shares.smb_conf import allows_writing
+from clussvc.resources.types.shares.values.samba_settings import lines_against_caching
 
-SERVER, SHARE, GANESHA, KERNEL = "File Server", "File Share", "NFS Share", "Kernel NFS Share"
+SERVER, SHARE = "File Server", "File Share"
 _EXPIRY: Final = "attr_expiration_time"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Directory:
     resource: ResourceView
+    written: str
+    """The path as its property has it, which stays the same when the disk gets another mount point."""
     path: str
     """Empty if it is not known yet."""
     is_writable: bool = False
-    is_cached: bool = False
-    """Samba's clients, or Ganesha itself, cache it in a way that changes by the other protocol do not invalidate."""
-    share: str = ""
+    cache_remedy: str = ""
+    """How to turn off the cache of Samba's clients or of Ganesha, which the other protocol does not invalidate.
+    Empty if there is no such cache.
+    """
+
+
+def cache_conflicts(resource: ResourceView) -> Iterator[Violation]:
+    """Yield the ways in which a cache could corrupt a directory that this SMB share or NFS server has in common with
+    one of the other protocol.
+    """
+    for smb, nfs, path in _common_directories(resource):
+        pair = f"{smb.resource.id} {smb.written!r} {nfs.resource.id} {nfs.written!r}"
+        for writer, reader, effect in (
+            (nfs, smb, "SMB clients cache files that NFS clients change"),
+            (smb, nfs, "NFS clients see changes by SMB clients late"),
+        ):
+            if writer.is_writable and reader.cache_remedy:
+                yield Violation(
+                    code="shares-overlap",
+                    keys=(f"{pair} cached by {reader.resource.id}",),
+                    summary=f"{_describe(smb, nfs, path)}: {effect}.",
+                    remedy=f"Use separate directories, or {reader.cache_remedy}.",
+                )
 
 
 def overlap_warnings(change: Change) -> Iterator[Verdict]:
-    """Yield the overlaps of a server or share with a StateFolder, and in validation those of an export with SMB."""
+    """Yield the overlaps of a server or share with a StateFolder, and in validation those of an export with ACLs."""
     resource = change.new
     if change.old is None:
         return  # It has no disk yet.
-    states, shares, exports = _directories(resource.cluster, "" if change.is_validation else resource.group)
-    own_exports = [export for export in exports if export.resource == resource]
-    own = own_exports + [share for share in shares if share.resource == resource]
+    group = "" if change.is_validation else resource.group
+    states, directories = _states(resource.cluster, group), _shares(resource.cluster, group)
+    directories = directories + _exports(resource.cluster, group)
+    own = [directory for directory in directories if directory.resource == resource]
     own_states = [state for state in states if state.resource == resource]
-    for state, shared in dict.fromkeys((*product(states, own), *product(own_states, shares + exports))):
+    for state, shared in dict.fromkeys((*product(states, own), *product(own_states, directories))):
         if path := _common_path(state, shared):
             yield Verdict.warning(
                 f"{shared.resource.name} shares {path}, where {state.resource.name} keeps passwords and keys. "
@@ -48,21 +73,32 @@ def overlap_warnings(change: Change) -> Iterator[Verdict]:
                 "Share a directory that does not contain the StateFolder.",
                 code="state-shared",
             )
-    for smb, nfs in product(shares, own_exports) if change.is_validation else ():
-        if (path := _common_path(smb, nfs)) and (risks := dict(_risks(smb, nfs))):
-            where = f"{smb.resource.name} and {nfs.resource.name} share {path} by both SMB and NFS"
-            remedy = f"Use separate directories, or {', and '.join(risks.values())}."
-            yield Verdict.warning(f"{where}: {'; '.join(risks)}.", remedy, code="shares-overlap")
+    for smb, nfs, path in _common_directories(resource) if change.is_validation else ():
+        if smb.resource.number("WindowsAcls"):
+            yield Verdict.warning(
+                f"{_describe(smb, nfs, path)}: NFS clients are not bound by Windows ACLs.",
+                f"Use separate directories, or turn off WindowsAcls of {smb.resource.name}.",
+                code="shares-overlap",
+            )
 
 
-@lru_cache(1)
-def _directories(cluster: ClusterView, group: str) -> tuple[list[_Directory], list[_Directory], list[_Directory]]:
-    """Return Samba's state directories, the SMB shares and the NFS exports. Validation needs them for every share."""
-    shares = cluster.resources(SHARE, group=group)
-    servers = cluster.resources(SERVER, group=group) + [share for share in shares if not share.providers(SERVER)]
-    states = [_Directory(resource=server, path=server.path(server.text("StateFolder"))) for server in servers]
-    nfs = cluster.resources(GANESHA, group=group) + cluster.resources(KERNEL, group=group)
-    return states, [*map(_smb_share, shares)], [export for server in nfs for export in _exports(server)]
+def _describe(smb: _Directory, nfs: _Directory, path: str) -> str:
+    return f"{smb.resource.name} and {nfs.resource.name} share {path} by both SMB and NFS"
+
+
+def _common_directories(resource: ResourceView) -> Iterator[tuple[_Directory, _Directory, str]]:
+    """Yield each SMB share and NFS export of which one is this resource's, with the directory that both serve."""
+    exports = _exports(resource.cluster, "")
+    if not exports or resource.type == SERVER:
+        return
+    if resource.type == SHARE:
+        shares = [_smb_share(resource)]
+    else:
+        shares = _shares(resource.cluster, "")
+        exports = [export for export in exports if export.resource == resource]
+    for smb, nfs in product(shares, exports):
+        if path := _common_path(smb, nfs):
+            yield smb, nfs, path
 
 
 def _common_path(one: _Directory, other: _Directory) -> str:
@@ -71,49 +107,60 @@ def _common_path(one: _Directory, other: _Directory) -> str:
     return inner if outer and f"{inner}/".startswith(f"{outer.rstrip('/')}/") else ""
 
 
-def _risks(smb: _Directory, nfs: _Directory) -> Iterator[tuple[str, str]]:
-    if nfs.is_writable and smb.is_cached:
-        yield (
-            "SMB clients cache files that NFS clients change",
-            f"add 'oplocks = no' to Settings of {smb.resource.name}",
+# The hooks of all shares need the following lists, which are therefore cached. An empty group stands for all groups.
+
+
+@lru_cache(1)
+def _states(cluster: ClusterView, group: str) -> list[_Directory]:
+    """Return Samba's state directories."""
+    shares = cluster.resources(SHARE, group=group)
+    servers = cluster.resources(SERVER, group=group) + [share for share in shares if not share.providers(SERVER)]
+    paths = ((server, server.text("StateFolder")) for server in servers)
+    return [_Directory(resource=server, written=path, path=server.path(path)) for server, path in paths]
+
+
+@lru_cache(1)
+def _shares(cluster: ClusterView, group: str) -> list[_Directory]:
+    return [*map(_smb_share, cluster.resources(SHARE, group=group))]
+
+
+@lru_cache(1)
+def _exports(cluster: ClusterView, group: str) -> list[_Directory]:
+    servers = cluster.resources(GANESHA, group=group) + cluster.resources(KERNEL, group=group)
+    return [
+        _Directory(
+            resource=server,
+            written=export.path,
+            path=server.path(export.path),
+            is_writable=export.is_writable,
+            cache_remedy=_ganesha_remedy(server, export.name) if server.type == GANESHA else "",
         )
-    if smb.is_writable and nfs.is_cached:
-        yield (
-            "NFS clients see changes by SMB clients late",
-            f"add '/{nfs.share}:Attr_Expiration_Time=0' to ShareSettings and 'MDCACHE.Dir_Chunk=0' to Settings of "
-            f"{nfs.resource.name}",
-        )
-    if smb.resource.number("WindowsAcls"):
-        yield "NFS clients are not bound by Windows ACLs", f"turn off WindowsAcls of {smb.resource.name}"
+        for server in servers
+        for export in exports_of(server.type, server.values)
+    ]
 
 
 def _smb_share(share: ResourceView) -> _Directory:
-    settings = by_key(line for source in (*share.providers(SERVER)[:1], share) for line in source.items("Settings"))
-    if security := share.items("Security"):
-        is_writable = _grants_writing(security)
-    else:
-        is_read_only = not is_false(settings.get("readonly", "no")) or is_false(settings.get("writeable", "yes"))
-        is_writable = "writelist" in settings or not is_read_only
-    is_cached = not is_false(settings.get("oplocks", "yes"))
-    return _Directory(resource=share, path=share.path(share.text("Path")), is_writable=is_writable, is_cached=is_cached)
+    settings = [line for source in (*share.providers(SERVER)[:1], share) for line in source.items("Settings")]
+    needed = " and ".join(map(repr, lines_against_caching(settings)))
+    return _Directory(
+        resource=share,
+        written=posixpath.normpath(share.text("Path")),
+        path=share.path(share.text("Path")),
+        is_writable=allows_writing(share.items("Security"), settings),
+        cache_remedy=needed and f"add {needed} to Settings of {share.name}",
+    )
 
 
-def _exports(server: ResourceView) -> Iterator[_Directory]:
-    lists = {item.split()[0].strip("/"): item for item in server.items("ShareAccess")}
+def _ganesha_remedy(server: ResourceView, share: str) -> str:
     settings = dict(_assignments([*server.items("Settings"), *server.items("ShareSettings")]))
-    access = server.items("Access")
-    for item in (f"{server.text('ShareName')}={server.text('Path')}", *server.items("FurtherShares")):
-        written, _, path = item.partition("=")
-        name = written.strip().strip("/")
-        clients = lists.get(name) or server.text("Clients")
-        expiry = settings.get(f"{name}:{_EXPIRY}", settings.get(f"export_defaults.{_EXPIRY}"))
-        yield _Directory(
-            resource=server,
-            path=server.path(path.strip()),
-            is_writable=bool(re.search(r"[(,]rw[,)]", clients)) if clients else not access or _grants_writing(access),
-            is_cached=server.type == GANESHA and (expiry, settings.get("mdcache.dir_chunk")) != ("0", "0"),
-            share=name,
+    expiry = settings.get(f"{share}:{_EXPIRY}", settings.get(f"export_defaults.{_EXPIRY}"))
+    if (expiry, settings.get("mdcache.dir_chunk")) != ("0", "0"):
+        return (
+            f"add '/{share}:Attr_Expiration_Time=0' to ShareSettings and 'MDCACHE.Dir_Chunk=0' to Settings of "
+            f"{server.name}"
         )
+    return f"restart {server.name}, so that its Settings take effect" if server.awaits_restart("Settings") else ""
 
 
 def _assignments(items: Sequence[str]) -> Iterator[tuple[str, str]]:
@@ -121,8 +168,3 @@ def _assignments(items: Sequence[str]) -> Iterator[tuple[str, str]]:
         key, _, value = item.partition("=")
         share, colon, name = key.strip().rpartition(":")
         yield f"{share.strip('/')}{colon}{name.lower()}", value.strip(" ;")
-
-
-def _grants_writing(triples: Sequence[str]) -> bool:
-    pairs = zip(triples[1::3], triples[2::3], strict=False)
-    return any(verb.lower() == "grant" and right.upper() != "R" for verb, right in pairs)

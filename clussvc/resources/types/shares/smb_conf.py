@@ -14,6 +14,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.server import listed
+from clussvc.resources.types.shares.values.samba_settings import by_key, is_read_only
 
 SHARE_NAME_MAX: Final = 80
 """The same limit as on Windows."""
@@ -129,6 +130,15 @@ def _listed(names: Sequence[str]) -> str:
 def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
     """Parse the property Security. Raises ValueError."""
     return read_access([field.strip() for field in listed(values, "Security")])
+
+
+def allows_writing(security: Sequence[str], lines: Sequence[str]) -> bool:
+    """Return whether anybody can write to a share that has these fields of Security and these settings."""
+    if security:
+        entries = zip(security[1::3], security[2::3], strict=False)
+        return any(verb.lower() == "grant" and right.upper() != "R" for verb, right in entries)
+    settings = by_key(lines)
+    return "writelist" in settings or not is_read_only(settings)
 
 
 def global_section(

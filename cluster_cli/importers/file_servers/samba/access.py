@@ -36,7 +36,7 @@ def security(share: Section, member: Section | None, *, has_guests: bool) -> lis
         entries += [(who, "grant", "R") for who in valid or ["Everyone"] if who not in writers]
     entries += [(who, "deny", "F") for who in denied]
     fields = [part for who, *right in entries for part in (who.replace("+", "@"), *right)]
-    return [] if fields == ["Everyone", "grant", "C"] else fields
+    return [] if fields == ["Everyone", "grant", "C"] and not has_guests else fields
 
 
 def as_settings(share: Section, member: Section | None) -> list[str]:

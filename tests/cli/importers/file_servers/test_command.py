@@ -83,3 +83,12 @@ def test_shares_are_added_to_a_server_only_if_it_treats_them_alike(run):
 
     run(["resource", "F Server", "/priv", "Settings=admin users = otto"])
     assert "remove 'admin users'" in run(line, b"[third]\npath = /x\n").stdout
+
+
+def test_the_cluster_accepts_a_common_directory_and_guests_who_write(run, tmp_path):
+    share = "[a]\npath = /a\nguest ok = yes\nread only = no\n"
+    (tmp_path / "smb.conf").write_text(f"[global]\nmap to guest = Bad User\n{share}")
+    (tmp_path / "exports").write_text("/a/b 10.77.0.0/24(rw)\n")
+
+    assert 0 == run(f"config import-from {tmp_path}/smb.conf {tmp_path}/exports {NEW}").exit_code
+    assert ("Everyone", "grant", "C") == private(run, "FILES a")["Security"]

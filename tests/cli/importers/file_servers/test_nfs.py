@@ -97,6 +97,13 @@ def test_exports_d_is_read_once_and_in_order(tmp_path):
     assert 1 == sum("already a client" in each for each in plan.findings.notes)
 
 
-def test_a_directory_that_is_also_shared_over_smb_gets_a_note():
-    plan = planned("[a]\npath = /data/a\n", "/data *(rw)\n")
+def test_a_directory_that_is_also_shared_over_smb_is_not_cached():
+    shares = "[a]\npath = /data/a\nread only = no\noplocks = yes\n[b]\npath = /b\nread only = no\n[c]\npath = /c\n"
+    plan = planned(shares, "/data *(rw)\n/b/inner *(ro)\n/c *(rw)\n/d *(rw)\n")
+
+    assert [["oplocks = no"], None, ["oplocks = no"]] == [
+        share.get("Settings") for share in of_type(plan, "File Share")
+    ]
+    assert ["/data:Attr_Expiration_Time=0", "/b/inner:Attr_Expiration_Time=0"] == server(plan)["ShareSettings"]
+    assert ["MDCACHE.Dir_Chunk=0"] == server(plan)["Settings"]
     assert any("also shared over SMB" in each for each in plan.findings.notes)

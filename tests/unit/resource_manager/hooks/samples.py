@@ -25,5 +25,8 @@ def refusals(config, resource, *names):
 def findings(config):
     """Return what the types add to a validation."""
     originals = [resource for resource in config.resources.values() if resource.instance_of is None]
-    calls = (HookCall(hook="check_change", resources=(resource,)) for resource in originals)
-    return list(verdict_findings(config, {call.resources[0].id: call_hook(config, call)[0] for call in calls}))
+    found = []
+    for hook in ("check_change", "find_violations"):
+        answers = {one.id: call_hook(config, HookCall(hook=hook, resources=(one,)))[0] for one in originals}
+        found += verdict_findings(config, answers)
+    return found

@@ -128,3 +128,13 @@ def test_commas_stay_inside_a_setting():
     assert expected == items_of(
         FileShare.info.property_named("Settings"), text, tuple(each.strip() for each in text.split(","))
     )
+
+
+def test_only_a_share_that_was_stored_without_write_through_tolerates_a_missing_module(monkeypatch):
+    monkeypatch.setattr(checks.shutil, "which", lambda program: program)
+    monkeypatch.setattr(checks, "is_installed", lambda _: False)
+
+    def outcome(values):
+        return len(checks.missing_modules(values, checks.is_installed)), len(FileShare.node_warnings(values))
+
+    assert [(1, 0), (0, 1), (0, 0)] == [*map(outcome, ({"WriteThrough": 1}, {}, {"WriteThrough": 0}))]

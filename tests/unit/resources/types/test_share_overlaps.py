@@ -33,6 +33,8 @@ def risks(smb, nfs, nfs_type="NFS Share"):
     ("smb", "nfs", "expected"),
     [
         ({}, {}, {OPLOCKS, LATE}),
+        ({"Settings": ("oplocks = no", "fake oplocks = yes")}, {}, {OPLOCKS, LATE}),
+        ({}, {"ShareAccess": ("data *(rw,ro)",)}, {LATE}),
         ({}, {"Path": "database"}, set()),
         ({}, {"Path": "/srv/files/x/../data/inner/"}, {OPLOCKS, LATE}),
         ({}, {"Path": "other", "FurtherShares": ("all=.",)}, {OPLOCKS, LATE}),

@@ -57,7 +57,8 @@ class Rights:
     level: Level
     squash: Squash = Squash.ROOT
     flavors: tuple[str, ...] = ("sys",)
-    reserved_port: bool = False
+    reserved_port: bool = True
+    """Requests must come from a port below 1024. Otherwise any user of a client could pose as any other."""
     anonymous_uid: int | None = None
     anonymous_gid: int | None = None
 
@@ -176,7 +177,7 @@ def _rule(who: str, rights: Rights) -> Rule:
 
 
 def _rights(options: Sequence[str], flavors: tuple[str, ...]) -> Rights:
-    rights = Rights(level=Level.READ, flavors=flavors, reserved_port=True, anonymous_uid=NOBODY, anonymous_gid=NOBODY)
+    rights = Rights(level=Level.READ, flavors=flavors, anonymous_uid=NOBODY, anonymous_gid=NOBODY)
     for option in options:
         name, _, value = option.partition("=")
         if option in _FLAGS:

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.resource_manager.hooks.paths import escape_problem
-from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort, Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.shares.nfs.exports import open_exports
 from clussvc.resources.types.shares.nfs.openings import nfs_openings
 from clussvc.resources.types.shares.nfs.rpc import LOCK_PORT, MOUNT_PORT, NFS_PORT, PORTMAP_PORT
-from clussvc.resources.types.shares.overlaps import overlap_warnings
+from clussvc.resources.types.shares.overlaps import cache_conflicts, overlap_warnings
 
 
 class NfsType(ResourceType):
@@ -39,6 +40,12 @@ class NfsType(ResourceType):
         yield from overlap_warnings(change)
         if change.old is not None:
             yield from _anonymous_user_notes(change.old, change.new)
+
+    @classmethod
+    def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:
+        """Find exports without a list of clients, and those that are also shared over SMB with caches."""
+        yield from open_exports(resource)
+        yield from cache_conflicts(resource)
 
     def client_endpoint(self) -> tuple[str, int]:
         """Return where clients connect."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
@@ -12,7 +13,16 @@ from clussvc.resources.sdk.tcp_check import first_reply
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.shares.nfs import rpc
-from clussvc.resources.types.shares.nfs.access import Level, Rights, Rule, Squash, from_triples
+from clussvc.resources.types.shares.nfs.access import (
+    Kind,
+    Level,
+    Rights,
+    Rule,
+    Squash,
+    by_precedence,
+    from_exports,
+    from_triples,
+)
 
 REPLY_TIMEOUT_S: Final = 2.0
 ROOT_ACCESS: Final = PropertyInfo(
@@ -48,6 +58,18 @@ def access_of(values: Mapping[str, PropertyValue], flavors: tuple[str, ...] = ("
     """Return the rules of Access and AllowRootAccess. Raises ValueError with a message for the user."""
     squash = Squash.NONE if values.get("AllowRootAccess") else Squash.ROOT
     return from_triples(items(values, "Access"), Rights(level=Level.DENIED, squash=squash, flavors=flavors))
+
+
+def kernel_rules(values: Mapping[str, PropertyValue]) -> tuple[Rule, ...]:
+    """Return the access list in the order in which the kernel's server applies it. Raises ValueError."""
+    if clients := str(values.get("Clients") or ""):
+        return from_exports(clients, ("sys",))
+    rules = {}
+    for rule in access_of(values):
+        # The addresses and networks of Access apply in the order of the list.
+        kind = Kind.NETWORK if rule.kind is Kind.ADDRESS else rule.kind
+        rules[rule.client] = replace(rule, kind=kind)
+    return by_precedence(rules.values())
 
 
 def nfs_responds(address: str) -> bool:

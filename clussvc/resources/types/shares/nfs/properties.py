@@ -44,7 +44,8 @@ PROPERTIES: Final = (
         kind="M",
         default=(),
         doc="A list of CLIENT,grant,C (write), CLIENT,grant,R (read) or CLIENT,deny,F; the first match applies. CLIENT "
-        "is an address, network, host name, wildcard, @NETGROUP or Everyone. If empty, every client can write.",
+        "is an address, network, host name, wildcard, @NETGROUP or Everyone, and must use a reserved port. A new "
+        "share needs it, or ShareAccess.",
     ),
     ROOT_ACCESS,
     PropertyInfo(

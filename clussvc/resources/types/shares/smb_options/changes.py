@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings
 from clussvc.resources.types.shares.preload import SYNCOPS_DIRECTORY
 from clussvc.resources.types.shares.smb_options.openings import smb_openings
-from clussvc.resources.types.shares.values.samba_settings import cancellations
+from clussvc.resources.types.shares.values.samba_settings import by_key, cancellations
 
 
 def samba_needs(resource: ResourceView) -> HostNeeds:
@@ -55,6 +55,19 @@ def share_conflicts(server: ResourceView) -> Iterator[Verdict]:
         # A share's EncryptData wins over the server's Settings.
         for cancellation in cancellations(server.items("Settings"), {**share.stored, "EncryptData": 0}):
             yield Verdict.refusal("Settings", f"in share {share.name!r}, {cancellation}")
+
+
+def open_to_guests(share: ResourceView) -> Iterator[Violation]:
+    """Yield a violation if guests can write although no list says so. Other users at least need an account."""
+    settings = by_key(share.items("Settings"))
+    has_list = share.items("Security") or settings.keys() & {"readonly", "writeable"} or settings.get("validusers")
+    if share.number("Guest") and share.text("Path") and not has_list:
+        yield Violation(
+            code="share-open",
+            keys=(share.id,),
+            summary=f"{share.name} lets every guest write, because it has no list.",
+            remedy="Set Security=Everyone,grant,R, or Security=Everyone,grant,C to allow that.",
+        )
 
 
 def local_account_notes(share: ResourceView) -> Iterator[Verdict]:

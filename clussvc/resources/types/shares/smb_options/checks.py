@@ -92,10 +92,13 @@ def obstacles(values: Values, directory: Path | None, is_installed: Callable[[st
 
 
 def write_through_caveat(values: Values, is_installed: Callable[[str], bool]) -> str:
-    """Describe what writing through does not cover on a node without its module; empty if nothing is missing."""
-    if not writes_through(values) or is_installed(SYNC_MODULE):
+    """Describe what a share without WriteThrough risks on a node that lacks the module; empty if nothing is missing.
+
+    With WriteThrough=1, the share does not start there.
+    """
+    if "WriteThrough" in values or is_installed(SYNC_MODULE) or not shutil.which("smbd"):
         return ""
-    return f"Samba's module {SYNC_MODULE} is missing, so a crash can lose a server-side copy: {modules_remedy()}"
+    return f"Samba's module {SYNC_MODULE} is missing, so a crash can lose a server-side copy"
 
 
 def remark_on_modules(values: Values, trial: Trial) -> None:

@@ -67,7 +67,7 @@ def writes_through(values: Values) -> bool:
 def module_stack(share: Values, server: Values, is_installed: Callable[[str], bool]) -> list[str]:
     """Return the share's ``vfs objects``: those of features in their fixed order, then the server's, then its own.
 
-    Without WriteThrough in the properties, its module is optional: earlier releases did not need its package.
+    A new share has WriteThrough set. One that was stored without it goes on running where its module is missing.
     """
     optional = [SYNC_MODULE] if writes_through(share) and is_installed(SYNC_MODULE) else []
     wanted = dict.fromkeys((*needed_modules(server), *needed_modules(share), *optional))

@@ -1,9 +1,11 @@
-"""Changes of an SMB share or server that would admit users or hosts that they do not name."""
+"""Changes of an SMB share or server that widen access, and those among them that admit anyone they do not name."""
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Iterator, Mapping
+from pathlib import PurePosixPath
 from typing import Final
 
 from clussvc.model.security.access_lists import NOBODY, mistyped_network
@@ -11,7 +13,7 @@ from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resources.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.smb_options.properties import Values, settings_of
-from clussvc.resources.types.shares.values.samba_settings import by_key, is_false, key_of
+from clussvc.resources.types.shares.values.samba_settings import by_key, is_read_only, key_of
 
 _Lines = Mapping[str, str]
 _REMEDY: Final = "list who has access, or write Security=Everyone,grant,C to open the share"
@@ -21,7 +23,7 @@ _LIMITS: Final = {"invalid users": "denied", "read list": "limited to reading"}
 
 def smb_openings(old: Values, new: Values) -> Iterator[Verdict]:
     """Yield the restrictions that a change removes. Samba takes an empty list for none."""
-    before, after = (by_key((*smb_conf.access_of(values).lines(), *settings_of(values))) for values in (old, new))
+    before, after = _effective_lines(old), _effective_lines(new)
     given = after if new.get("Security") else by_key(settings_of(new))
     name = "Security" if old.get("Security") else "Settings"
     yield from _host_openings(before, after)
@@ -32,7 +34,7 @@ def smb_openings(old: Values, new: Values) -> Iterator[Verdict]:
             yield opening(name, f"without a list of users, every user would have access; {_REMEDY}")
     admitted = _names(after, "valid users")
     could_write = admitted and admitted <= _names(before, "write list")
-    if _is_read_only(before) and not could_write and not given.keys() & {"readonly", "writeable"}:
+    if is_read_only(before) and not could_write and not given.keys() & {"readonly", "writeable"}:
         remedy = "keep the restriction, or allow that with Security or with 'read only = no' in Settings"
         yield opening(name, f"{_listed(admitted) or 'every user'} could write; {remedy}")
     added = {who for _, who in _user_entries(new) - _user_entries(old)}
@@ -46,6 +48,75 @@ def smb_openings(old: Values, new: Values) -> Iterator[Verdict]:
         else:
             remedy = f"keep the restriction, or lift it with an empty '{parameter} =' in Settings"
             yield opening(name, f"{freed} would no longer be {limit}; {remedy}")
+
+
+def smb_widenings(old: Values, new: Values) -> Iterator[str]:
+    """Yield a sentence for each right that users or hosts gain. Raises ValueError for an invalid list."""
+    before, after = _effective_lines(old), _effective_lines(new)
+    if new.get("Guest") and not old.get("Guest"):
+        yield "Guests get access without an account."
+    if old.get("WindowsAcls") and not new.get("WindowsAcls"):
+        yield "The Windows ACLs of the files no longer apply."
+    if old.get("Path") and new.get("Path"):
+        former, path = (posixpath.normpath(str(values["Path"])) for values in (old, new))
+        if posixpath.isabs(path) != posixpath.isabs(former) or not PurePosixPath(path).is_relative_to(former):
+            yield f"The users of the share get access to the directory {path}."
+    yield from _user_widenings(before, after)
+    yield from _host_widenings(before, after)
+
+
+def _user_widenings(before: _Lines, after: _Lines) -> Iterator[str]:
+    was_admitted, admitted = _names(before, "valid users"), _names(after, "valid users")
+    if was_admitted and not admitted:
+        yield "Every user gets access."
+    elif was_admitted and (added := _listed(admitted - was_admitted - _names(after, "invalid users"))):
+        yield f"These users get access: {added}."
+    if freed := _listed(_freed_users(before, after, "invalid users") | _granted_again(before, after)):
+        yield f"These users are no longer denied: {freed}."
+    could_write = _writers(before)
+    can_write = _writers(after)
+    if could_write is not None and can_write is None:
+        yield "Every user can write."
+    writers = _freed_users(before, after, "read list")
+    if can_write is not None:
+        writers |= can_write & _names(before, "read list") & _names(after, "write list") - _names(before, "write list")
+        writers |= set() if could_write is None else can_write - could_write
+    if writers:
+        yield f"These users can write: {_listed(writers)}."
+    if administrators := _listed(_names(after, "admin users") - _names(before, "admin users")):
+        yield f"These users act as root: {administrators}."
+    for parameter in ("force user", "force group"):
+        if account := _listed(_names(after, parameter) - _names(before, parameter)):
+            yield f"Every user gets the rights of {account}."
+
+
+def _granted_again(before: _Lines, after: _Lines) -> set[str]:
+    """Return who was denied and is now named in a grant."""
+    freed = _names(before, "invalid users") - _names(after, "invalid users")
+    return freed & (_names(after, "valid users") | _names(after, "write list"))
+
+
+def _writers(lines: _Lines) -> set[str] | None:
+    """Return who can write; None for everyone."""
+    if is_read_only(lines):
+        return _names(lines, "write list") - _names(lines, "invalid users")
+    return _names(lines, "valid users") or None
+
+
+def _host_widenings(before: _Lines, after: _Lines) -> Iterator[str]:
+    if _admits_unlisted(after) and not _admits_unlisted(before):
+        yield "Hosts that no list names can connect."
+        return
+    allowed = _names(after, "hosts allow")
+    hosts = _excluded(before) - _excluded(after) - _ALL_HOSTS
+    if not _admits_unlisted(before):
+        hosts |= allowed - _names(before, "hosts allow")
+    if hosts and (allowed or _admits_unlisted(after)):
+        yield f"These hosts can connect: {_listed(hosts)}."
+
+
+def _effective_lines(values: Values) -> dict[str, str]:
+    return by_key((*smb_conf.access_of(values).lines(), *settings_of(values)))
 
 
 def _user_entries(values: Values) -> set[tuple[str, str]]:
@@ -64,7 +135,7 @@ def _freed_users(before: _Lines, after: _Lines, parameter: str) -> set[str]:
     if parameter == "invalid users":
         freed -= admitted - _names(before, "valid users")
         freed -= _names(before, "valid users") & {NOBODY}  # It only stands for a list that admits no one.
-    elif _is_read_only(after):
+    elif is_read_only(after):
         return set()
     has_groups = any(re.search(r"^[@&]|[%\\]", who) for who in admitted | freed)
     return freed if has_groups or not admitted else freed & admitted
@@ -104,10 +175,6 @@ def _excluded(lines: _Lines) -> set[str]:
     words = _words(lines, "hosts allow")
     exceptions = set(words[words.index("except") + 1 :]) if "except" in words else set()
     return exceptions if _names(lines, "hosts allow") & _ALL_HOSTS else exceptions | _names(lines, "hosts deny")
-
-
-def _is_read_only(lines: _Lines) -> bool:
-    return not is_false(lines["readonly"]) or is_false(lines.get("writeable", "yes"))
 
 
 def _names(lines: _Lines, parameter: str) -> set[str]:

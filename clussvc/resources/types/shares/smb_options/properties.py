@@ -36,10 +36,11 @@ SERVER_PROPERTIES: Final = (
         item_start=f"{samba_settings.NAME_PATTERN}=",
     ),
 )
+WRITE_THROUGH: Final = _switch(
+    "WriteThrough", "1 or unset: a write is on the disk before it is acknowledged. 0: a crash can lose it.", level=2
+)
 SHARE_PROPERTIES: Final = (
-    _switch(
-        "WriteThrough", "1 or unset: a write is on the disk before it is acknowledged. 0: a crash can lose it.", level=2
-    ),
+    WRITE_THROUGH,
     _switch("WindowsAcls", "1: files keep NTFS-style ACLs, with deny entries and inheritance.", level=2),
     _switch("Streams", "1: files can have alternate data streams, up to the size of an extended attribute.", level=2),
     _switch(

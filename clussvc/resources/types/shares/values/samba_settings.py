@@ -151,6 +151,18 @@ def is_false(value: str) -> bool:
     return "".join(value.lower().split()) in ("no", "false", "off", "0")
 
 
+def is_read_only(settings: Mapping[str, str]) -> bool:
+    """Return whether settings, given by key, make a share read-only. It is writable unless they say so."""
+    return not is_false(settings.get("readonly", "no")) or is_false(settings.get("writeable", "yes"))
+
+
+def lines_against_caching(lines: Iterable[str]) -> list[str]:
+    """Return the lines that a share with these settings needs so that its clients cache no files."""
+    settings = by_key(lines)
+    defaults = {"oplocks": "yes", "fake oplocks": "no"}
+    return [f"{name} = no" for name, default in defaults.items() if not is_false(settings.get(key_of(name), default))]
+
+
 def refusal(name: str, value: str, scope: Scope) -> str:
     """Return why ``Settings`` cannot have this parameter, with the remedy; empty if it can.
 
