@@ -23,6 +23,8 @@ from clussvc.model.security.api_tokens import ApiToken, find_token
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
 
 OPERATORS_GROUP = "clussvc"
+LOG_READER = Role.OPERATOR
+"""The lowest role that may read logs, and with them the output of programs wherever it is quoted."""
 LINK_S = 300
 """How long a sign-in link for the web console is valid."""
 SESSION_S = 8 * 3_600

@@ -1,4 +1,4 @@
-"""Authorization of deploy tokens: read-only callers that may also deploy certain groups.
+"""Authorization of deploy tokens: callers that may view and deploy certain groups.
 
 The plan and the steps of such a deployment run as an administrator whose ``Caller.deploys`` is set. The object
 Deployment then checks the resulting changes (:mod:`clussvc.deployment.handler.access`): for the plan, and again when
@@ -27,10 +27,38 @@ REQUESTS: Final = frozenset(
 )
 """What a deploy token may request beyond the role read-only. The handler of each limits it to the token's groups."""
 
+QUERIES: Final = {
+    "Cluster": ("status", "version"),
+    "Configuration": ("export", "schema"),
+    "Deployment": ("history",),
+    "EventStream": ("newest", "poll"),
+    "Group": ("dependencies", "health", "instance", "owners", "private", "properties", "status"),
+    "HttpApi": ("whoami",),
+    "Nlb": ("health",),
+    "Node": ("status",),
+    "Operation": ("leftovers", "list", "preview", "show", "wait"),
+    "Resource": (
+        *("checkpoints", "dependencies", "dependents", "instance", "metrics", "owners", "private", "properties"),
+        "status",
+    ),
+    "Task": ("status",),
+}
+"""The queries of the role read-only whose answers are true without the other groups. A token may make no other."""
+
 
 def is_granted(caller: Caller, declared: Declaration) -> bool:
     """Return whether the caller is a deploy token, and the request is one of its additional ones."""
     return caller.deploys is not None and declared.name in REQUESTS
+
+
+def request_refusal(caller: Caller, declared: Declaration) -> Report | None:
+    """Refuse a deploy token every request that cannot be limited to its groups."""
+    if caller.deploys is None or caller.role is Role.ADMINISTRATOR:
+        return None
+    if declared.name in REQUESTS or declared.method in QUERIES.get(declared.object, ()):
+        return None
+    template = "{who} may not request {request}, which is not limited to its groups. Use a token with a role."
+    return Report.of("access-denied", Win32.ACCESS_DENIED, template, who=caller.who, request=declared.name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +84,7 @@ def denial(caller: Caller, action: str | Avoidable) -> Report:
 
 
 def logs_refusal(config: Config, caller: Caller, resources: Iterable[Resource]) -> Report | None:
-    """Refuse a deploy token the logs of other groups."""
+    """Refuse a deploy token the logs of its providers."""
     if caller.deploys is None or caller.role is Role.ADMINISTRATOR:
         return None
     for resource in resources:

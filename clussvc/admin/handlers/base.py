@@ -22,6 +22,7 @@ a read index. The permission check compares the caller's role with the one that 
 from __future__ import annotations
 
 import contextlib
+import copy
 import functools
 import inspect
 import logging
@@ -54,6 +55,8 @@ from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.views import dto
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
+from clussvc.admin.visibility.callers import access_for, is_limited_caller, visible_answer
+from clussvc.admin.visibility.limited import is_limited
 from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
 from clussvc.api.support.signatures import argument_types
@@ -177,7 +180,10 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
                     self.caller, kwargs.pop("behalf"), of_session, config.api_tokens, config.token_groups
                 )
                 self = self.on_behalf_of(caller)
-            answer = _attempt(self, declared, method, args, dict(kwargs))
+            if is_limited_caller(self.caller):
+                answer = _attempt_limited(self, declared, method, args, dict(kwargs))
+            else:
+                answer = _attempt(self, declared, method, args, dict(kwargs))
             if "report" in answer or (changes and answer["notes"]):
                 by_value = self.caller.role is Role.ADMINISTRATOR
                 answer = redact_answer(answer, self.access.redactor(), (args, kwargs), by_value=by_value)
@@ -190,6 +196,16 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
     return decorate
 
 
+def _attempt_limited(
+    handler: Handler, declared: Declaration, method: Callable[..., Any], args: tuple[Any, ...], kwargs: Plain
+) -> Plain:
+    """Answer a request with only what the caller may see; see :mod:`clussvc.admin.visibility`."""
+    limited = copy.copy(handler)
+    limited.access = access_for(handler.access, handler.caller, declared)
+    answer = _attempt(limited, declared, method, args, kwargs)
+    return visible_answer(handler.access, handler.caller, declared, (args, kwargs), answer)
+
+
 def _attempt(
     handler: Handler, declared: Declaration, method: Callable[..., Any], args: tuple[Any, ...], kwargs: Plain
 ) -> Plain:
@@ -199,7 +215,9 @@ def _attempt(
         handler.require(Role.READ_ONLY if deploy_tokens.is_granted(handler.caller, declared) else declared.role)
         if declared.nature == "credential" and handler.caller.token:
             raise Refused(_NOT_FOR_TOKENS)
-        request, handler._redacts_output = None, not changes and method.__name__ != "fingerprint"
+        raise_if_refused(deploy_tokens.request_refusal(handler.caller, declared))
+        request = None
+        handler._redacts_output = not changes and method.__name__ != "fingerprint" and not is_limited(handler.access)
         if not changes and kwargs.pop("fresh", False) is not False:
             handler.catch_up()
         if changes:

@@ -482,7 +482,7 @@ class ClusterHandler(Handler):
         view, config = self.access.view(), self.config
         page = None
         if view.index != unless or _may_differ_from_log(view):
-            outlook = recent_tolerance(config, found := assess(config, view))
+            outlook = recent_tolerance(self.access, config, found := assess(config, view))
             page = overview(found, lines_max=lines)
             page["any_node_may_fail"] = encoded(outlook)
         return {**dto.cluster_of(config, view), "page": page}

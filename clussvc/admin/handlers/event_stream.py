@@ -5,6 +5,7 @@ The cursor serves both pagination and subscription to new events.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from itertools import islice
 from typing import TYPE_CHECKING
@@ -12,6 +13,7 @@ from typing import TYPE_CHECKING
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler, answers
 from clussvc.admin.views import dto
+from clussvc.admin.visibility.limited import is_limited, unlimited, visible_events
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
 from clussvc.api.requests import encoded
 from clussvc.codec import from_plain
@@ -34,13 +36,14 @@ class EventStreamHandler(Handler):
             raise BadArgument("Request 1 to {limit} events after a cursor of 0 or more.", limit=POLL_EVENTS_MAX)
         only = self._with_members(only)
         # Move the cursor past filtered events, or every later poll would return at once.
-        known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
+        is_filtered = only != EVERYTHING or is_limited(self.access)
+        known = self._cursors(after=cursor, limit=1, only=Selection(newest=True)) if is_filtered else []
         entries = self.access.history(after=cursor, limit=limit, wait_ms=min(wait_ms, POLL_WAIT_MS_MAX), only=only)
         self.require(api.event_stream.poll.role)  # The credential may have been revoked during the wait.
         reached = (entries or known)[-1].cursor if entries or known else cursor
-        oldest = self.access.history(after=0, limit=1)
+        oldest = self._cursors(after=0, limit=1)
         lost = bool(cursor and oldest and oldest[0].cursor > cursor and oldest[0].record.name != "cluster.formed")
-        gaps = self.access.history(after=cursor, limit=1, only=Selection(names=(GAP,), before=reached + 1))
+        gaps = self._cursors(after=cursor, limit=1, only=Selection(names=(GAP,), before=reached + 1))
         if gaps:
             entries, reached, lost = self._read_across_gap(gaps[0].cursor, cursor, limit, only)
         searched = replace(only, before=reached + 1) if len(entries) == limit else only
@@ -52,8 +55,13 @@ class EventStreamHandler(Handler):
             "holds_quorum": self.access.view().holds_quorum,
         }
 
+    @property
+    def _cursors(self) -> Callable[..., list[HistoryEntry]]:
+        """The history with the events that the caller does not see. Only their cursors and times may be shown."""
+        return unlimited(self.access).history
+
     def _coverage(self, only: Selection, after: int) -> Coverage:
-        periods = missing_periods(self.access.history, only, after)
+        periods = missing_periods(self._cursors, only, after)
         return {"missing": [*map(encoded, periods)], "notes": describe_periods(periods)} if periods else {}
 
     def _with_members(self, only: Selection) -> Selection:
@@ -77,15 +85,15 @@ class EventStreamHandler(Handler):
         local = self.access.history(after=cursor, limit=limit, only=replace(only, before=min(only.before or gap, gap)))
         if local:
             return local, local[-1].cursor, False
-        for last in self.access.history(after=cursor, limit=1, only=Selection(before=gap, newest=True)):
+        for last in self._cursors(after=cursor, limit=1, only=Selection(before=gap, newest=True)):
             cursor = last.cursor
-        replies = self.access.inquire({"topic": "history", "after": cursor}).values()
+        replies = unlimited(self.access).inquire({"topic": "history", "after": cursor}).values()
         answers = [reply["entries"] for reply in replies if reply.get("whole")]
         most: list[object] = max(answers, key=len, default=[])
         sent = from_plain(list[HistoryEntry], most)
         redactor = self.access.redactor()  # A node of an earlier release sends events with their secrets.
         safe = (replace(entry, record=redacted(entry.record, redactor, frozenset())) for entry in sent)
-        found = list(islice(filter(only.matches, safe), limit))
+        found = list(islice(filter(only.matches, visible_events(self.access, safe)), limit))
         read = found if len(found) == limit else sent
         return found, read[-1].cursor if read else gap, not answers
 
@@ -94,9 +102,9 @@ class EventStreamHandler(Handler):
         if not 1 <= limit <= POLL_EVENTS_MAX:
             raise BadArgument("Request 1 to {limit} events.", limit=POLL_EVENTS_MAX)
         shown = self.access.history(after=0, limit=limit, only=replace(self._with_members(only), newest=True))
-        last = shown or self.access.history(after=0, limit=1, only=Selection(newest=True))
+        last = shown or self._cursors(after=0, limit=1, only=Selection(newest=True))
         changed = next((each.cursor for each in shown if each.record.changes), 0)
-        undos = Undos(self.access.history(after=changed, limit=POLL_EVENTS_MAX, only=UNDOS) if changed else [])
+        undos = Undos(self._cursors(after=changed, limit=POLL_EVENTS_MAX, only=UNDOS) if changed else [])
         events: list[EventRow] = [
             {**dto.event_of(each), "undone_by": undos.undone_by(each.cursor) if each.record.changes else 0}
             for each in shown

@@ -81,7 +81,7 @@ class InsightHandler(Handler):
             raise BadArgument("Request 0 to {limit} lines.", limit=LINES_MAX)
         config = self.config
         found = assess_with_history(self.access, config)
-        tolerance = recent_tolerance(config, found)
+        tolerance = recent_tolerance(self.access, config, found)
         risk = next(iter(tolerance.because), "")
         return cluster_report(
             found, lines_max=lines_max, matching=matching, tolerates_node_failure=tolerance.safe, risk=risk

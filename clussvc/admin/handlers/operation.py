@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
-from clussvc.admin.checks import deploy_tokens, token_output
+from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.handlers.base import (
     BadArgument,
     Exposed,
@@ -24,6 +24,7 @@ from clussvc.admin.handlers.base import (
     starts,
 )
 from clussvc.admin.roles import Role
+from clussvc.admin.visibility.limited import unlimited
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
 from clussvc.compat.win32 import Win32
@@ -47,11 +48,11 @@ class OperationHandler(Handler):
 
     @answers(api.operation.list)
     def list(self) -> Sequence[OperationRow]:
-        return [operation_row(self._visible(operation)) for operation in self.config.operations]
+        return [operation_row(operation) for operation in self.config.operations]
 
     @answers(api.operation.show)
     def show(self, number: int) -> OperationRow:
-        return operation_row(self._visible(self._operation(number)))
+        return operation_row(self._operation(number))
 
     @answers(api.operation.wait)
     def wait(self, number: int, wait_ms: int = 0, version: int | None = None) -> OperationRow:
@@ -65,7 +66,7 @@ class OperationHandler(Handler):
             has_news = operation.ended or (version is not None and operation.version > version)
             left_ms = int((until_s - time.monotonic()) * 1_000)
             if has_news or left_ms <= 0 or not self.access.wait_for_index(index + 1, left_ms):
-                return operation_row(self._visible(operation))
+                return operation_row(operation)
 
     @answers(api.operation.preview)
     def preview(self, start: Start) -> OperationPreview:
@@ -74,6 +75,7 @@ class OperationHandler(Handler):
         declared = self.declaration(start.object, start.method)
         if not isinstance(declared, StartType):
             raise BadArgument("{name} does not start an operation.", name=f"{start.object}.{start.method}"[:80])
+        raise_if_refused(deploy_tokens.request_refusal(self.caller, declared))
         arguments = plain(checked_arguments(declared, start.args, start.kwargs))
         return _planned(self, declared, arguments, planning.preview)
 
@@ -87,7 +89,7 @@ class OperationHandler(Handler):
 
     @answers(api.operation.leftovers)
     def leftovers(self, number: int) -> Sequence[str]:
-        operation = self._visible(self._operation(number))
+        operation = self._operation(number)
         if operation.ended:
             return [operation.progress.left_behind] if operation.progress.left_behind else []
         return leftovers_of(self.access.config(), operation)
@@ -98,9 +100,6 @@ class OperationHandler(Handler):
         progress = abandoned_progress(self.access.config(), operation, f"{self.author.who} requested that")
         return SaveOperation(number=number, version=operation.version, progress=progress)
 
-    def _visible(self, operation: Operation) -> Operation:
-        return token_output.visible_operation(self.access.config(), self.caller, operation)
-
     def _running(self, number: int) -> Operation:
         operation = self._operation(number)
         if operation.ended:
@@ -110,7 +109,7 @@ class OperationHandler(Handler):
         return operation
 
     def _operation(self, number: int) -> Operation:
-        operations = self.access.config().operations
+        operations = unlimited(self.access).config().operations
         if number > max((operation.number for operation in operations), default=0) and self._can_catch_up():
             self.catch_up()  # It may have just been started through another node.
         operation = find_operation(self.access.config().operations, number)
@@ -171,7 +170,7 @@ def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan:
     access = handler.access
     caller = handler.caller
     if deploy_tokens.is_granted(caller, declared):
-        access = cast("ClusterAccess", deploy_tokens.OwnSecretsAccess(access, caller.deploys or ()))
+        access = cast("ClusterAccess", deploy_tokens.OwnSecretsAccess(unlimited(access), caller.deploys or ()))
         caller = replace(caller, role=Role.ADMINISTRATOR)
     may_start = caller.role is not None and caller.role >= declared.role
     connection = HandlerConnection(access, caller, handler.kinds, runs_jobs=may_start)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from clussvc.admin.visibility.limited import is_limited
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.recorded import RecordedHistory
 from clussvc.diagnostics.resilience import Resilience, ResilienceCache
@@ -15,6 +16,8 @@ from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess
 
 _OUTLOOK = ResilienceCache(time.monotonic)
+_LIMITED_OUTLOOK = ResilienceCache(time.monotonic)
+"""For callers who may not read logs, because the reasons can quote a program."""
 
 
 def assess(config: Config, view: LiveView) -> Assessment:
@@ -31,6 +34,7 @@ def assess_with_history(
     return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures, probes)
 
 
-def recent_tolerance(config: Config, found: Assessment) -> Resilience:
+def recent_tolerance(access: ClusterAccess, config: Config, found: Assessment) -> Resilience:
     """Return whether any one node can fail. In a large cluster, the analysis may be some seconds old."""
-    return tolerance_obstacle(found) or _OUTLOOK.tolerates_node_failure(config, now_ms=found.snapshot.now_ms)
+    outlook = _LIMITED_OUTLOOK if is_limited(access) else _OUTLOOK
+    return tolerance_obstacle(found) or outlook.tolerates_node_failure(config, now_ms=found.snapshot.now_ms)

@@ -10,7 +10,7 @@ class Role(IntEnum):
     """What a caller may do. Each role includes the lower ones."""
 
     READ_ONLY = 1
-    """View everything, change nothing."""
+    """View everything except logs and quoted output, change nothing."""
     OPERATOR = 2
     """Bring online, take offline, move, pause, resume."""
     ADMINISTRATOR = 3

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.checks.token_output import visible_revisions
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
 from clussvc.admin.roles import Role
 from clussvc.api.requests import encoded
@@ -32,7 +31,7 @@ class DeploymentHandler(Handler):
         self.require_level(OPERATIONS_LEVEL)
         group = self.group(name)
         group = self.config.groups[group.instance_of or group.id]
-        return history_of(self.config, visible_revisions(self.config, self.caller, group))
+        return history_of(self.config, group)
 
     @answers(api.deployment.compare)
     def compare(self, source: Source) -> Comparison:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from clussvc.constraints.capacity import needs_permission
@@ -25,6 +26,14 @@ class Wait:
     """False if it only waits for another group that is starting, moving or stopping."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PartialConfig(Config):
+    """A configuration that lacks some groups. They may compete for nodes, so it cannot be planned itself."""
+
+    planned_waits: Callable[[int], Mapping[GroupId, Wait]]
+    """Returns the waits in the whole cluster at a time."""
+
+
 _last: tuple[Config, int, dict[GroupId, Wait]] | None = None
 """The latest result, because callers ask about many groups of one configuration."""
 
@@ -35,7 +44,7 @@ def wait_of(config: Config, group: Group, now_ms: int = 0) -> Wait | None:
         return None
     if group.released and (describe_wait(config, group) or all(_rejections(config, group))):
         return None
-    return _planned_waits(config, now_ms).get(group.id)
+    return planned_waits(config, now_ms).get(group.id)
 
 
 def _rejections(config: Config, group: Group) -> list[str | None]:
@@ -43,8 +52,11 @@ def _rejections(config: Config, group: Group) -> list[str | None]:
     return [rejection(config, resources, node, allow_paused=node == group.owner) for node in config.nodes]
 
 
-def _planned_waits(config: Config, now_ms: int) -> dict[GroupId, Wait]:
+def planned_waits(config: Config, now_ms: int) -> Mapping[GroupId, Wait]:
+    """Return what each group that the planner does not start waits for."""
     global _last
+    if isinstance(config, PartialConfig):
+        return config.planned_waits(now_ms)
     known = _last
     if known is None or known[0] is not config or known[1] != now_ms:
         planned = plan(config, now_ms=now_ms)
@@ -71,7 +83,7 @@ def stranded_reason(config: Config, group: Group) -> str | None:
 
 def is_unplaceable(config: Config, group: Group) -> bool:
     """Return whether the planner finds no node for a released group, for whatever reason."""
-    wait = _planned_waits(config, 0).get(group.id) if group.released else None
+    wait = planned_waits(config, 0).get(group.id) if group.released else None
     return wait is not None and wait.blocked
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from clussvc import api
+from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.roles import Caller, Role, caller_by_certificate, caller_by_uid, find_role, operators_gid
@@ -77,7 +78,7 @@ OF_DEPLOY_TOKENS = {
 """tests/operations/deployment/test_tokens.py shows that each is limited to the token's groups."""
 
 
-def test_a_deploy_token_has_five_requests_more_than_a_read_only_token() -> None:
+def test_a_deploy_token_has_only_its_five_requests_and_the_listed_queries() -> None:
     access = FakeAccess()
     console = Caller(who="root", role=Role.ADMINISTRATOR, local=True)
     handlers = {name: HANDLERS[name](access, console, HANDLERS) for name in OBJECT_NAMES}
@@ -91,8 +92,8 @@ def test_a_deploy_token_has_five_requests_more_than_a_read_only_token() -> None:
         if answer["report"]["code"] == "bad-argument":
             admitted.add((name, method))
 
-    reads = [one for one in api.declarations() if one.role is Role.READ_ONLY and one.nature != "credential"]
-    assert admitted == {(one.object, one.method) for one in reads} | OF_DEPLOY_TOKENS
+    queries = {(name, method) for name, methods in deploy_tokens.QUERIES.items() for method in methods}
+    assert admitted == queries | OF_DEPLOY_TOKENS
 
 
 def test_operators_move_and_pause_but_do_not_configure() -> None:

@@ -247,6 +247,20 @@ def test_a_stream_starts_with_new_events_and_resumes_without_gap_or_repetition(s
         assert [message["data"]["object"] for message in (first, next(events), next(events))] == ["A", "B", "C"]
 
 
+def test_the_stream_of_a_deploy_token_has_only_its_groups(server):
+    for name in ("SHOP", "HR"):
+        server.send(api.group.create(name))
+    client = server.with_token("deploy", groups=["SHOP"])
+
+    with client.events("?kind=group.wanted_online") as events:
+        for name in ("HR", "SHOP"):
+            server.send(api.group.online(name))
+
+        assert next(events)["data"]["object"] == "SHOP"
+    assert client.get("events?object=HR").error == (404, "object-not-found")
+    assert list(client.get("configuration/export").body["result"]["groups"]) == ["SHOP"]
+
+
 def test_one_client_cannot_take_all_streams(server):
     client = server.with_token()
     with contextlib.ExitStack() as streams:

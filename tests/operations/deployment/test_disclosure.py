@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc import api
-from clussvc.admin.checks.token_output import WITHHELD
+from clussvc.admin.visibility.token_config import WITHHELD
 from clussvc.model.security.redaction import Redactor, texts_of_property
 from tests.operations.deployment.test_tokens import Pipeline, app, shop
 from tests.operations.scenarios.deployment import Deployed
@@ -37,7 +37,7 @@ def test_a_password_still_ends_at_a_space_elsewhere(name, value):
     assert Redactor(texts_of_property(name, value, is_secret=False)).redact("got hunter22") == "got ***"
 
 
-@pytest.mark.parametrize("groups", [["SHOP"], ["OTHER"], ["SHOP", "OTHER"]])
+@pytest.mark.parametrize("groups", [["SHOP"], ["SHOP", "OTHER"]])
 def test_a_token_sees_the_errors_of_its_own_groups_only(groups):
     world = Groups()
     failed = world.run(api.deployment.apply(release(*groups, line="/bad")))

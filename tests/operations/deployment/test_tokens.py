@@ -226,8 +226,9 @@ def test_a_release_may_have_its_own_directory_beside_unchanged_secret_files(worl
 def test_other_groups_are_out_of_reach(world):
     world.denied(api.deployment.roll_back("OTHER"))
     world.denied(api.deployment.set_properties("Ledger", [], [assigned("CommandLine", "/v2")]))
-    world.denied(api.resource.logs("Ledger"))
-    world.denied(api.resource.logs("OTHER"))
+    for name in ("Ledger", "OTHER"):
+        with pytest.raises(Failed, match="There is no resource or group"):
+            world.ci(api.resource.logs(name))
     with pytest.raises(Failed, match="in another group"):
         world.ci(api.deployment.apply(shop(Ledger={})))
 
@@ -279,7 +280,8 @@ def test_the_token_follows_its_group_and_not_the_name(world):
     world.send(api.group.rename("OTHER", "SHOP"))
 
     assert world.send(api.token.status())[0]["groups"] == ["STORE", "WEB"]
-    world.denied(api.resource.logs("SHOP"))
+    with pytest.raises(Failed, match="There is no resource or group"):
+        world.ci(api.resource.logs("SHOP"))
 
 
 def test_the_groups_are_stored_and_mean_nothing_to_an_earlier_release(world):

@@ -73,7 +73,7 @@ class Keytab:
             if error.code != "command-stuck":
                 raise
             output = error.message
-        raise ClusterError(NO_IDENTITY, f"{principal} cannot log in with {self.path}; {explain(output)}")
+        raise ClusterError(NO_IDENTITY, f"{principal} cannot log in with {self.path}: {explain(output)}")
 
     def run(self, words: Sequence[str], tickets: Path | None = None, limit_ms: int = KINIT_TIMEOUT_MS) -> Finished:
         """Run a Kerberos program with a ticket cache that is never the node's. Raises ClusterError."""

@@ -29,7 +29,7 @@ def query_position(resource: Resource, command: str, environment: Mapping[str, s
     if result.status or not position.isprintable() or not 0 < len(position) <= POSITION_LENGTH_MAX:
         raise ClusterError(
             "no-answer",
-            f"{POSITION_COMMAND} returned {result.status} and {result.output.replace(marker, '')!r}: make it print one "
+            f"{POSITION_COMMAND} returned {result.status}: {result.output.replace(marker, '')!r}; make it print one "
             f"line of up to {POSITION_LENGTH_MAX} characters, and exit with 0",
         )
     return position

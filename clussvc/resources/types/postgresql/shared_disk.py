@@ -382,7 +382,7 @@ class PostgreSQL(ResourceType):
         if error and error[1] in QUERY_CONDITIONS:
             self.resource.report_health(QUERY_CONDITIONS[error[1]], f"HealthQuery fails: {error[2]}")
             return ("",)
-        return (f"HealthQuery fails: {error[2]}" if error else done.output,)
+        return (f"HealthQuery fails: {error[2]}" if error else f"HealthQuery fails: {done.output}",)
 
     def _report_refusal(self, output: str) -> None:
         user, refusal = self._text("User"), ClusterError(LOCKED_OUT, output.rpartition(" failed: ")[2])

@@ -142,4 +142,4 @@ def _describe_failure(output: str, principal: str) -> str:
         )
     if re.search("TKEY is unacceptable|GSS-TSIG query was unsuccessful", output):
         return f"does not accept the ticket of {principal}: check its clock and that it supports GSS-TSIG ({brief})"
-    return f"was not updated; {explain(output)}"
+    return f"was not updated: {explain(output)}"

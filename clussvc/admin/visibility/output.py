@@ -1,0 +1,186 @@
+"""The cluster as the role read-only sees it: without the output of programs, wherever that is quoted."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+from clussvc.admin.views.stored_output import TextRewriter, without_printed_secrets
+from clussvc.admin.visibility.limited import LimitedAccess
+from clussvc.compat.replica_status import IS_PRIMARY
+from clussvc.model.config import Config
+from clussvc.model.operations import FINISHED_KEPT, RUNNING_MAX, Operation
+from clussvc.model.outages.retention import Retained
+from clussvc.model.records import EVERYTHING, HistoryEntry, Record, Selection
+from clussvc.model.resources.failures import naming_node, root_cause
+from clussvc.model.security.quoted_output import WITHHELD, without_nested_output, without_output
+from clussvc.model.security.redaction import STRUCTURAL_FIELDS
+from clussvc.model.service_log.lines import parse_log_lines
+from clussvc.model.view import LiveView
+from clussvc.patching.values.runs import patch_runs
+
+OUTPUT_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
+    "resources": ("detail", "warnings", "reload_failure", "failures", "standings"),
+    "groups": ("failover", "move", "released_because", "placed_because", "revisions"),
+    "nodes": ("unready", "second_copies"),
+}
+"""For each section of the configuration, the fields that can quote a program."""
+
+_TOPICS_WITHOUT_OUTPUT: Final = frozenset(
+    {
+        *("agents", "disk-overlaps", "firewall", "former-checkpoints", "host", "http-api", "listen", "machine"),
+        *("metrics", "nlb", "patch", "paths", "quorum-access", "quorum-disk", "release", "samples", "self-fence"),
+        *("sessions", "ways", "witness-marker", "witness-time"),
+    }
+)
+"""The node queries whose replies quote no resource. Every text in the reply to any other is cut."""
+_NODE_LOG_EVENTS: Final = ("cluster.", "coordinator.", "interface.", "network.", "node.", "quorum.", "service.")
+_LOG_FIELDS: Final = STRUCTURAL_FIELDS | {"object", "group", "resource", "node"}
+_UNREADY_EVENT: Final = "node.unready"
+_PLACEMENT_EVENTS: Final = ("group.placed", "group.moved")
+
+
+class AccessWithoutOutput(LimitedAccess):
+    """Cluster access for a caller who may not read logs."""
+
+    def config(self) -> Config:
+        """Return the configuration without quoted output."""
+        return _CONFIGS.shown(without_printed_secrets(self.whole.config(), self.whole.redactor()))
+
+    def view(self) -> LiveView:
+        """Return this node's state without quoted output."""
+        return view_without_output(self.whole.view())
+
+    def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
+        """Return events without quoted output. A reader that shows no text gets the same figures as for any role."""
+        entries = self.whole.history(after=after, limit=limit, wait_ms=wait_ms, only=only)
+        return entries if isinstance(only, Retained) and not only.is_quoted else self.visible_events(entries)
+
+    def visible_events(self, entries: Iterable[HistoryEntry]) -> list[HistoryEntry]:
+        """Return the events without quoted output."""
+        return [replace(entry, record=event_without_output(entry.record)) for entry in entries]
+
+    def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
+        """Query the nodes, and return their replies without quoted output."""
+        replies = self.whole.inquire(question, nodes)
+        if question["topic"] in _TOPICS_WITHOUT_OUTPUT:
+            return replies
+        return {node: _reply_without_output(question["topic"], reply) for node, reply in replies.items()}
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.whole, name)
+
+
+def stored_text_without_output(text: str) -> str:
+    """Cut a text of the configuration. The status of a primary has marks, but only the cluster's words."""
+    return text if text.startswith(IS_PRIMARY) else without_output(text)
+
+
+class _Configs:
+    """Cuts the texts of successive configurations. Only what has changed is examined again."""
+
+    def __init__(self) -> None:
+        self._texts = TextRewriter(OUTPUT_FIELDS)
+        self._last: tuple[Config, Config] | None = None
+
+    def shown(self, config: Config) -> Config:
+        last = self._last
+        if last is not None and last[0] is config:
+            return last[1]
+        patches = {run.number for run in patch_runs(config)}
+        operations = tuple(_operation(operation, operation.number in patches) for operation in config.operations)
+        shown = replace(self._texts.rewritten(config, stored_text_without_output), operations=operations)
+        self._last = config, shown
+        return shown
+
+
+_CONFIGS: Final = _Configs()
+
+
+@functools.lru_cache(maxsize=2 * (FINISHED_KEPT + RUNNING_MAX))
+def _operation(operation: Operation, is_patch: bool) -> Operation:
+    progress = operation.progress
+    error = progress.error and replace(progress.error, message=without_output(progress.error.message))
+    result = _patch_result(progress.result) if is_patch else without_nested_output(json.loads(progress.result))
+    progress = replace(
+        progress,
+        lines=tuple(map(without_output, progress.lines)),
+        result=json.dumps(result),
+        error=error,
+        left_behind=without_output(progress.left_behind),
+    )
+    return replace(operation, progress=progress)
+
+
+def _patch_result(result: str) -> dict[str, Any]:
+    from clussvc.operations.run import RESULT_BYTES_MAX
+    from clussvc.patching.values.stored_report import fit_report, read_report
+
+    report = read_report(result)
+    if not report.nodes and not report.output:
+        return dict(json.loads(result))
+    rows = tuple(replace(row, notes=tuple(map(without_output, row.notes))) for row in report.nodes)
+    return fit_report(replace(report, nodes=rows, output=""), 2 * RESULT_BYTES_MAX)
+
+
+def view_without_output(view: LiveView, kept: Collection[str] = ()) -> LiveView:
+    """Return a node's state with the output of only the resources that have the ids in ``kept``."""
+    resources = dict(view.resources)
+    for key, local in view.resources.items():
+        if local.last_failure and key not in kept:
+            resources[key] = replace(local, last_failure=without_output(local.last_failure))
+    held = dict(view.held)
+    for key, state in view.held.items():
+        if key not in kept:
+            held[key] = replace(
+                state, detail=without_output(state.detail), warnings=without_nested_output(state.warnings)
+            )
+    return replace(view, resources=resources, held=held)
+
+
+def event_without_output(record: Record) -> Record:
+    """Return the event without quoted output."""
+    if not _may_quote(record):
+        return record
+    because = without_output(record.because)
+    if record.name == "resource.failed":  # Its message has lost the words before the root cause, with their marks.
+        subject, _, cause = record.message.removesuffix(".").partition(": ")
+        if cause not in because:
+            cause = naming_node(root_cause(because), record.node)
+        return replace(record, message=f"{subject}: {cause}.", because=because)
+    reason_start = max(record.message.find(record.because.rstrip(".")), 0)
+    return replace(record, message=without_output(record.message, reason_start), because=because)
+
+
+def _may_quote(record: Record) -> bool:
+    if record.name.startswith("operation.") or record.name in (_UNREADY_EVENT, *_PLACEMENT_EVENTS):
+        return True
+    is_change = bool(record.author.who) or record.name.endswith((".properties", ".moved"))
+    return record.kind in ("group", "resource") and not is_change and not record.name.startswith("history.")
+
+
+def _reply_without_output(topic: str, reply: Mapping[str, Any]) -> Mapping[str, Any]:
+    if "silent" in reply:
+        return reply
+    if topic == "log":
+        return {**reply, "lines": [*map(_log_line, reply.get("lines", ()))]}
+    state = reply.get("state")
+    if isinstance(state, Mapping) and "result" in state:  # The code of a package reads what its own job has returned.
+        return reply
+    return dict(without_nested_output(reply))
+
+
+def _log_line(text: str) -> str:
+    """Return a line of the service log. One that is not about the cluster or a node keeps only its names."""
+    line = next(parse_log_lines("", {"lines": [text], "ahead_ms": 0}), None)
+    if line is None:
+        return ""
+    if line.event.startswith(_NODE_LOG_EVENTS) and line.event != _UNREADY_EVENT:
+        return text
+    fields = {name: value for name, value in line.fields.items() if name in _LOG_FIELDS}
+    fields["message"] = f"{line.event} {WITHHELD}"
+    written = " ".join(f"{name}={json.dumps(value)}" for name, value in fields.items())
+    return text.removesuffix(line.rest) + written
