@@ -17,7 +17,7 @@ from clussvc.model.security.redaction import Redactor
 
 _WORD: Final = re.compile(r"\w+")
 _NOT_PROSE: Final = frozenset(
-    {"arguments", "code", "kind", "purpose", "required_role", "role", "status", "steps", "values"}
+    {"arguments", "code", "id", "kind", "purpose", "required_role", "role", "status", "steps", "values"}
 )
 """The keys of an answer that hold fixed words or the token's own values, which may equal the name of another group."""
 
