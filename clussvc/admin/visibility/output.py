@@ -151,8 +151,14 @@ def event_without_output(record: Record) -> Record:
         if cause not in because:
             cause = naming_node(root_cause(because), record.node)
         return replace(record, message=f"{subject}: {cause}.", because=because)
-    reason_start = max(record.message.find(record.because.rstrip(".")), 0)
-    return replace(record, message=without_output(record.message, reason_start), because=because)
+    return replace(record, message=without_output(record.message, _start_of_reason(record)), because=because)
+
+
+def _start_of_reason(record: Record) -> int:
+    """Return where the reason begins in the message if only the cluster's own words precede it, and otherwise 0."""
+    start = max(record.message.find(record.because.rstrip(".")), 0)
+    subject = record.message[:start].removesuffix(": ")
+    return start if record.name == "group.failover_wanted" or without_output(subject) == subject else 0
 
 
 def _may_quote(record: Record) -> bool:

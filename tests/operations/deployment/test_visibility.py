@@ -160,15 +160,20 @@ class World(Pipeline):
         )
         failure = updates.ResourceFailure(resource=resource.id, detail=quoting(group, "failure"))
         report(updates.ReportStates(node=owner.id, incarnation=owner.incarnation, lines=(state,), failures=(failure,)))
+        report(
+            updates.ReportUnready(
+                node=standby.id, resources={**standby.unready, resource.id: quoting(group, "unready")}
+            )
+        )
+        ending = {"cause": "its lease expired", "duration_ms": 1, "terminated_because": quoting(group, "suspension")}
+        suspension = updates.EndedSuspension(group=resource.group, **ending)
+        report(updates.ReportSuspensions(node=owner.id, suspensions=(suspension,)))
 
         config = self.access.config()
-        standby = config.nodes[standby.id]
-        standby = replace(standby, unready={**standby.unready, resource.id: quoting(group, "unready")})
         placed = replace(config.groups[resource.group], placed_because=quoting(group, "placement"))
         replica = ReplicaStatus(node="NODE2", fitness=0, words=quoting(group, "replica"))
         self.access._config = replace(
             config,
-            nodes={**config.nodes, standby.id: standby},
             groups={**config.groups, placed.id: placed},
             resources={**config.resources, resource.id: replace(config.resources[resource.id], standings=(replica,))},
         )
@@ -253,7 +258,7 @@ def markers_seen(world, who):
 OUTPUT = "deployment detail event failure kill last_failure log placement readiness reload second_copy unready warning"
 VALUES = "checkpoint command description environment file path private reason resource_description task"
 PLANTED = {
-    *(marker(group, "output", place) for group in GROUPS for place in (*OUTPUT.split(), "replica")),
+    *(marker(group, "output", place) for group in GROUPS for place in (*OUTPUT.split(), "replica", "suspension")),
     *(marker(group, "value", place) for group in GROUPS for place in VALUES.split()),
     *(marker(group, "name", place) for group in GROUPS for place in ("group", "app", "worker", "task")),
     *("zz_node_output_service_log", "zz_node_output_patch", "zz_node_output_patch_report"),
