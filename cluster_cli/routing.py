@@ -1,9 +1,8 @@
 """Decides whether a command line has the cluster.exe syntax or is a Linux-style command (:mod:`cluster_cli.verbs`).
 
-A line that the cluster.exe grammar accepts keeps that meaning, whatever its objects are called. If it fails because it
-took a command's word for the name of an object or a cluster that does not exist, as ``group list`` does, it is run as
-that command. So it is if the cluster cannot be asked. Only ``--help`` and ``--``, which cluster.exe does not have,
-select a command at once. ``mirror list`` always lists, because no release has given it another meaning.
+The line alone decides, whatever the cluster's objects are called. A valid command, such as ``group list``, wins over
+the cluster.exe grammar, which would take one of its words for the name of an object or a cluster. ``--help`` and
+``--``, which cluster.exe lacks, also select a command. Any other line that the grammar accepts keeps that meaning.
 """
 
 from __future__ import annotations
@@ -19,23 +18,16 @@ from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, parse
 
 _WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
 """Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""
-_CANNOT_ASK: Final = ("service-not-running", "access-denied", "cannot-connect")
-"""Failures that leave open whether an object or a cluster is named like a command."""
 
 
 def is_linux_style(args: Sequence[str]) -> bool:
-    """Return whether the line is a Linux-style command. click is not loaded for a line that the grammar accepts."""
+    """Return whether the line is a Linux-style command. click is not loaded for a valid line with a slash option."""
     if {"--complete", "--version"} & {*itertools.takewhile(lambda arg: arg != "--", args)}:
         return False
     words = grammar_words(args)
-    if words == ("mirror", "list"):
-        return True
     accepted = _is_accepted(words)
-    if accepted and words[:1] == ("patch",) and words[1:] and words[1].startswith("--"):
-        from cluster_cli.verbs.program import is_valid
-
-        # The grammar also reads a line such as 'patch --force', as an option for a cluster with that name.
-        accepted = not is_valid(args) or execution.is_cluster("patch", None)
+    if accepted and "--" not in args and _is_command_read_as_name(words):
+        return True
     if accepted and "--help" not in args and "--" not in args:
         return False
     from cluster_cli.verbs import program
@@ -64,12 +56,21 @@ def _is_accepted(words: Sequence[str]) -> bool:
     return True
 
 
-def _takes_command_for_name(words: Sequence[str]) -> bool:
-    """Return whether the grammar reads a word of a Linux-style command as the name of a cluster or an object."""
+def _has_slash_option(words: Sequence[str]) -> bool:
+    return any(is_option(word) and word.startswith("/") for word in words)
+
+
+def _is_command_read_as_name(words: Sequence[str]) -> bool:
+    """Return whether the line is a valid command, one of whose words the grammar reads as a name."""
+    if _has_slash_option(words):
+        return False
+    line = parse(words)
+    if line.cluster is None and not line.args:
+        return False
     from cluster_cli.verbs import program
 
-    line = parse(words)
-    return any(name in program.split(words).path for name in (line.cluster, *line.args[:1]))
+    has_verb = len(program.split(words).path) > 1
+    return (line.cluster == words[0] or has_verb) and program.is_valid(words)
 
 
 def run_linux_style(args: Sequence[str]) -> int:
@@ -89,16 +90,14 @@ def run_linux_style(args: Sequence[str]) -> int:
 
 def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: str | None = None) -> int:
     """Run a line of the cluster.exe syntax. If it fails and resembles a Linux-style command, point to that command."""
+    has_options = _has_slash_option(words)
+    if words[:1] == ("help",) and not has_options:
+        return run_linux_style([*words[1:], "--help"])
+    as_data = output in ("json", "yaml")
 
     def on_failure(report: Report) -> int | None:
-        options = (
-            *(() if output in ("text", "table") else ("--output", output)),
-            *(("--socket", socket_path) if socket_path else ()),
-        )
-        return _answer_mistake(words, report, options, as_data=as_data)
+        return _answer_mistake(words, report, as_data=as_data)
 
-    as_data = output in ("json", "yaml")
-    has_options = any(is_option(word) and word.startswith("/") for word in words)
     return execution.execute(
         words,
         json=as_data,
@@ -108,23 +107,15 @@ def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: s
     )
 
 
-def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str], *, as_data: bool) -> int | None:
+def _answer_mistake(words: Sequence[str], report: Report, *, as_data: bool) -> int | None:
     """Answer a failed line that was meant as a Linux-style command, and return the exit code; None for any other.
 
     A valid cluster.exe line keeps its exit code in scripts, which may use it to test whether an object exists.
     """
-    from cluster_cli.verbs import errors, mistakes, program
+    from clussvc.model.security.secrets import masked_text
+    from cluster_cli.verbs import errors, mistakes
 
     accepted = _is_accepted(words)
-    misread = accepted and (report.code == "unknown-cluster" or mistakes.names_missing_object(words, report.code))
-    misread = misread or (accepted and report.code in _CANNOT_ASK and _takes_command_for_name(words))
-    if words and words[0] == "help" and (misread or not accepted):
-        return run_linux_style([*words[1:], "--help"])
-    if misread and program.is_valid(words):
-        code = run_linux_style([*words, *options])
-        return execution.exit_code(report.status) if code == errors.ExitCode.USAGE else code
-    from clussvc.model.security.secrets import masked_text
-
     message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
     if not message:
         if words and words[0] in _WITH_ONE_LINE_ERRORS:

@@ -25,14 +25,14 @@ def hold(session: Session, line: Invocation) -> Screen:
     )
 
 
-WAIT = modifier("/wait[:SECONDS]", "Wait for the outcome; without a number, wait indefinitely.").of(harmless=True)
-YES = modifier("/yes", "Do not ask for confirmation if the change would cause an outage.").of(harmless=True)
+WAIT = modifier("/wait[:SECONDS]", "Wait for the outcome; without a number, wait indefinitely.")
+YES = modifier("/yes", "Do not ask for confirmation if the change would cause an outage.").of(*ANY_CHANGE)
 HELP = modifier("/help|?", "Show this help.").of(*ANY_ACTION)
 REASON = modifier('/reason:"TEXT"', "With any change: a reason, which the event history records with your name.").of(
-    *ANY_CHANGE, may_be_empty=True, harmless=True
+    *ANY_CHANGE, may_be_empty=True
 )
 WHAT_IF = modifier("/whatif", "With any change: dry run. Show the change and its consequences without making it.").of(
-    *ANY_CHANGE, harmless=True
+    *ANY_CHANGE
 )
 
 _ASSIGNMENTS: Final = "[NAME=VALUE[,VALUE...][:FORMAT] ...]"
@@ -47,7 +47,7 @@ COMMON = (
         help="Show or set the private properties.",
         run=properties.run,
     ),
-    modifier("/usedefault", "With /prop or /priv: reset the named properties.").of(*LISTINGS, harmless=True),
+    modifier("/usedefault", "With /prop or /priv: reset the named properties.").of(*LISTINGS),
     REASON,
     WHAT_IF,
     HELP,

@@ -27,7 +27,7 @@ from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
-_YES = modifier("/yes", "Make the change even if it is risky.").of(*ANY_CHANGE, harmless=True)
+_YES = modifier("/yes", "Make the change even if it is risky.").of(*ANY_CHANGE)
 
 
 def object_of(word: str) -> ObjectSpec:

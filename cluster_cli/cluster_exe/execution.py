@@ -13,11 +13,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.admin.client import CommandRefused, certificate_folder, connect
+from clussvc.admin.client import certificate_folder
 from clussvc.api.support.owners import Owner
 from clussvc.compat.win32 import Win32
 from clussvc.model import messages
-from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import commands, streams
 from cluster_cli.cluster_exe import derived
@@ -61,28 +60,21 @@ def execute(
 
     ``on_failure`` may report a failure in its own way, and then returns the exit code.
     """
-    late_warnings: Sequence[str] = ()
 
     def show(found: render.Screen | Report) -> int:
         code = on_failure(found) if on_failure and isinstance(found, Report) else None
         if code is not None:
             return code
-        for warning in late_warnings:
-            streams.print_error(f"Warning: {warning}")
         return _show(found, as_yaml if yaml else render.as_json if json else None)
 
     try:
-        invocation = _parsed(args, socket_path)
+        invocation = _parsed(args)
     except SyntaxProblem as problem:
         from clussvc.model.security.secrets import masked_text
 
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
-    # ``on_failure`` may run the line as another command, to which the warnings do not apply.
-    late_warnings = invocation.warnings if on_failure else ()
-    for warning in () if on_failure else invocation.warnings:
-        streams.print_error(f"Warning: {warning}")
     sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
         if invocation.wants_help:
@@ -110,8 +102,8 @@ def execute(
             session.close()
 
 
-def _parsed(args: tuple[str, ...], socket_path: str | None) -> Invocation:
-    """Parse a line. The word of a derived object is the name of a cluster only if that cluster exists."""
+def _parsed(args: tuple[str, ...]) -> Invocation:
+    """Parse a line. The word of a derived object is the name of a cluster only if the line creates that cluster."""
     try:
         invocation = parse(args)
     except SyntaxProblem:
@@ -123,16 +115,7 @@ def _parsed(args: tuple[str, ...], socket_path: str | None) -> Invocation:
     if names_cluster and args[1].casefold() in OBJECT_KEYWORDS and args[0].casefold() not in DERIVED:
         return invocation  # The usual remote command is not slowed down by the search for plug-ins.
     is_keyword = names_cluster and not creates_cluster and is_derived(args[0].casefold())
-    return parse(args, derived=True) if is_keyword and not is_cluster(args[0], socket_path) else invocation
-
-
-def is_cluster(name: str, socket_path: str | None) -> bool:
-    """Return whether this account knows a cluster with that name."""
-    try:
-        connect(name, socket_path=socket_path, plain=True).close()
-    except (ClusterError, CommandRefused) as problem:
-        return not isinstance(problem, ClusterError) or problem.code != "unknown-cluster"
-    return True
+    return parse(args, derived=True) if is_keyword else invocation
 
 
 def with_secrets(invocation: Invocation) -> Invocation:

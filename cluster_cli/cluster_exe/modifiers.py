@@ -1,8 +1,7 @@
 """Validation of modifiers: options such as /wait that qualify a command's action. Each must have an effect.
 
-A misplaced modifier that would have narrowed or altered the action is refused, because running the action without it
-would do more than the user asked for. A harmless one only causes a warning, so that existing scripts keep working. Each
-modifier declares its actions in :mod:`cluster_cli.cluster_exe.objects`.
+A misplaced modifier is refused, because the command would not do what the user asked for. Each modifier declares its
+actions in :mod:`cluster_cli.cluster_exe.objects`.
 """
 
 from __future__ import annotations
@@ -15,10 +14,9 @@ from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, ObjectSpec, Opt
 
 
 class ModifierProblems(NamedTuple):
-    """Error and warning messages about the modifiers of one command."""
+    """Error messages about the modifiers of one command."""
 
     errors: tuple[str, ...]
-    warnings: tuple[str, ...]
     redundant: tuple[str, ...]
     """The modifiers that are accepted only if they are true of the named object."""
 
@@ -31,18 +29,16 @@ def check(spec: ObjectSpec, given: Mapping[str, bool], *, names_one: bool) -> Mo
     options = [found for name in given if (found := spec.option(name)) is not None]
     action = effective_action(spec, options)
     changes = _changes(spec, action, given)
-    errors, warnings, redundant = [], [], []
+    errors, redundant = [], []
     for option in options:
         if not option.modifier or option.windows_only:
             continue
         problem = _problem(option, action, given, changes=changes)
-        if problem and (option.harmless or action in option.harmless_with):
-            warnings.append(f"{problem} It was ignored.")
-        elif problem and names_one and _confirms(option, action, given):
+        if problem and names_one and _confirms(option, action, given):
             redundant.append(option.name)
         elif problem:
             errors.append(f"{problem} Nothing was done; correct the command or leave /{option.name} out.")
-    return ModifierProblems(tuple(errors), tuple(warnings), tuple(redundant))
+    return ModifierProblems(tuple(errors), tuple(redundant))
 
 
 def effective_action(spec: ObjectSpec, options: Iterable[OptionSpec]) -> str:

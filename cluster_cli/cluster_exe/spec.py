@@ -54,10 +54,6 @@ class OptionSpec(NamedTuple):
 
     If its own name is among them, the modifier serves as the action of a command that has no other.
     """
-    harmless: bool = False
-    """For a modifier: using it with the wrong action is only a warning, because ignoring it cannot widen the action."""
-    harmless_with: tuple[str, ...] = ()
-    """Like ``harmless``, but for these actions only."""
     confirms: tuple[str, ...] = ()
     """For a modifier: further actions with which it is accepted if it is true of the named object."""
     repeats_name: bool = False
@@ -133,8 +129,6 @@ class Invocation:
     """The positional arguments after the object; usually only its name."""
     options: tuple[Option, ...]
     wants_help: bool = False
-    warnings: tuple[str, ...] = ()
-    """Warnings about harmless parts of the command that have no effect."""
     redundant: tuple[str, ...] = ()
     """The options that only repeat a fact about the named object, which must be checked before the command runs."""
 

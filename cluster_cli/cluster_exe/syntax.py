@@ -21,7 +21,7 @@ from typing import Final
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from cluster_cli.cluster_exe import modifiers
-from cluster_cli.cluster_exe.objects import LATER_OBJECTS, OBJECT_KEYWORDS, OBJECTS
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.cluster_exe.objects.cluster import CLUSTER
 from cluster_cli.cluster_exe.spec import Argument, Invocation, ObjectSpec, Option, OptionSpec
 from cluster_cli.commands import DERIVED, SUBJECTS, installed_subjects, is_derived
@@ -65,13 +65,6 @@ FORMATS: Final[Mapping[str, str]] = {
 
 _ALL_OBJECTS: Final = f"the objects are: {', '.join(OBJECTS)}."
 
-LATER_OPTIONS: Final = (
-    "endsession", "health", "nodefaults", "passphrasefile", "secret", "secretfile", "sessions", "shutdown", "startup",
-    "testnotification", "undo", "wait", "adopt", "rebalance", "credential", "schema", "adoptdefaults", "var", "varfile",
-    "erase",
-)  # fmt: skip
-"""Options of the cluster that were added after release 0.2.0. An existing cluster may have such a word as its name."""
-
 _LOG_OPTIONS: Final = ("logs", "follow", "lines", "since")
 _FILE_OPTIONS: Final = ("addfile", "addsecretfile", "removefile", "removesecretfile")
 OPTIONS_AFTER_0_3_0: Final = {
@@ -89,7 +82,7 @@ ARGS_MAX: Final = 4_096
 def parse(args: Sequence[str], *, derived: bool = False) -> Invocation:
     """Parse a command line without the program name. Raises SyntaxProblem.
 
-    The word of a derived object (:mod:`.derived`) is the name of a cluster, as in earlier releases, unless ``derived``.
+    The word of a derived object (:mod:`.derived`) is the name of a cluster, unless ``derived``.
     """
     if len(args) > ARGS_MAX:
         raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.")
@@ -97,7 +90,7 @@ def parse(args: Sequence[str], *, derived: bool = False) -> Invocation:
     for token in rest:
         if len(token) > 1 and token[0] in DASHES:
             raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.")
-    cluster = rest.pop(0) if _is_legacy_cluster_name(rest) else _take_cluster(rest)
+    cluster = _take_cluster(rest)
     spec = _take_object(rest, derived)
     if spec is None and rest and not is_option(rest[0]):
         if cluster is not None:
@@ -132,10 +125,11 @@ def parse(args: Sequence[str], *, derived: bool = False) -> Invocation:
     if invocation.wants_help:
         return invocation
     _check(spec, invocation)
-    empty = ("The name of the cluster is empty, so the cluster of this machine is used.",) if cluster == "" else ()
+    if cluster == "":
+        raise SyntaxProblem("The name of the cluster is empty; leave it out, or give a name.", spec.name)
     problems = _check_modifiers(spec, invocation)
-    warnings = (*empty, *_check_effects(spec, invocation, problems))
-    return replace(invocation, warnings=warnings, redundant=problems.redundant)
+    _check_effects(spec, invocation, problems)
+    return replace(invocation, redundant=problems.redundant)
 
 
 def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tuple[str | None, list[Option]]:
@@ -167,26 +161,9 @@ def suggestion(token: str, known: Iterable[str], sign: str = "") -> str:
 def _refuse_option_as_name(token: str) -> None:
     """Refuse ``cluster version`` and the like, which would otherwise connect to a cluster of that name."""
     option = CLUSTER.option(token.casefold())
-    if option is not None and option.name not in LATER_OPTIONS:
+    if option is not None:
         sign = "/?" if option.name == "help" else f"/{option.name}"
         raise SyntaxProblem(f"{token!r} would be read as a cluster name; write 'cluster {sign}', or /cluster:{token}.")
-
-
-def _is_legacy_cluster_name(args: Sequence[str]) -> bool:
-    """Return whether the first word is a cluster name, although it is also the name of one of LATER_OBJECTS.
-
-    That is so if the next word is an object, or an action of the cluster that the later object does not have.
-    ``mirror`` and ``fileserver`` were added after 0.2.0, so they are cluster names in every line that 0.2.0 accepted.
-    """
-    if args and args[0].casefold() in ("mirror", "fileserver") and (not args[1:] or is_option(args[1])):
-        return True
-    if len(args) < 2 or (first := args[0].casefold()) not in LATER_OBJECTS:
-        return False
-    if not is_option(args[1]):
-        return args[1].casefold() in OBJECT_KEYWORDS
-    option = args[1].lstrip("/-").partition(":")[0]
-    known = CLUSTER.option(option)
-    return known is not None and not known.modifier and OBJECTS[first].option(option) is None
 
 
 def _take_cluster(rest: list[str]) -> str | None:
@@ -382,18 +359,15 @@ def _check_modifiers(spec: ObjectSpec, invocation: Invocation) -> modifiers.Modi
     return modifiers.check(spec, given, names_one=name not in ("", "*"))
 
 
-def _check_effects(spec: ObjectSpec, invocation: Invocation, problems: modifiers.ModifierProblems) -> tuple[str, ...]:
-    """Refuse a command of which a part would be ignored. Returns warnings about the parts that are harmless."""
-    errors, warnings = list(problems.errors), list(problems.warnings)
+def _check_effects(spec: ObjectSpec, invocation: Invocation, problems: modifiers.ModifierProblems) -> None:
+    """Refuse a command of which a part would be ignored."""
+    errors = list(problems.errors)
     action = invocation.action.name
     for option in invocation.options:
         declared = _spec_of(spec, option)
         if option.argument == "" and not declared.may_be_empty:
             empty = f"/{option.name}: has an empty value, perhaps from an unset variable."
-            if declared.harmless:
-                warnings.append(f"{empty} It was read as /{option.name}.")
-            else:
-                errors.append(f"{empty} Nothing was done; give a value, or leave the colon out.")
+            errors.append(f"{empty} Nothing was done; give a value, or leave the colon out.")
         if option.name != action and not declared.modifier and (spec.name, option.name) not in _WITH_CREATE:
             errors.append(f"/create of a {spec.name} does not take /{option.name}; use a second command for it.")
         values: dict[str, Assigned] = {}
@@ -401,12 +375,11 @@ def _check_effects(spec: ObjectSpec, invocation: Invocation, problems: modifiers
             if values.setdefault(each.name.casefold(), each).text != each.text:
                 errors.append(f"{each.name} was given twice with different values; give it once.")
     if invocation.args and action == "templates":
-        warnings.append(f"/templates lists all templates; {invocation.name!r} was ignored.")
+        errors.append(f"/templates lists all templates; leave {invocation.name!r} out.")
     if invocation.args and invocation.has("nodes"):
         errors.append("/nodes validates machines that are not nodes yet, and takes no names of groups.")
     if errors:
         raise SyntaxProblem(errors[0], spec.name)
-    return tuple(warnings)
 
 
 _WITH_CREATE: Final = {

@@ -26,25 +26,18 @@ Call = Callable[[Query[Any]], Any]
 
 
 def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool) -> None:
-    """Report why no event has passed the filter.
-
-    A Linux-style command fails if the filter is a mistake. A cluster.exe line only warns, and keeps its exit code.
-    """
-    strict = session.on_risk == "refuse"
+    """Report why no event has passed the filter. Raises CommandFailed if the filter is a mistake."""
     try:
         _check_period(session, only)
         check_names(session.call, only.get("kind", ""), only.get("object", ""))
     except CommandFailed as mistake:
         # One may follow the events of an object that is yet to be created.
-        if strict and not (follow and mistake.report.code == "object-not-found"):
+        if not follow or mistake.report.code != "object-not-found":
             raise
-        if follow:
-            session.print_warning(f"Warning: {mistake}")
-        else:
-            session.note(str(mistake))
+        session.print_warning(f"Warning: {mistake}")
         return
-    if not follow and (remark := _remark(session.call, only) or ("No event matches." if strict else "")):
-        session.note(remark)
+    if not follow:
+        session.note(_remark(session.call, only) or "No event matches.")
 
 
 def check_names(call: Call, kind: str, object_: str) -> None:

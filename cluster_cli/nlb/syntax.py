@@ -282,8 +282,6 @@ def _parts_without_effect(
     spec: CommandSpec, scope: HostScope, own: Sequence[str], options: Mapping[str, str]
 ) -> Iterator[str]:
     """Yield a note for each harmless part of the command that has no effect."""
-    if "local" in options and spec.name in ("create", "addhost", "removehost", "weight"):
-        yield f"'nlb {spec.name}' acts on the hosts that it names, so /local was ignored."
     if scope.host and spec.shape is Shape.CLUSTER:
         yield f"'nlb {spec.name}' reports on all hosts, not only on {scope.host!r}."
     clears = spec.name == "rule" and len(own) > 1 and own[1].casefold() == "set"
@@ -296,6 +294,8 @@ def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, 
     """Refuse options that the command would otherwise ignore."""
     if "local" in options and (spec.name == "delete" or (spec.name == "rule" and own[1:])):
         raise SyntaxProblem(f"'nlb {spec.name}' changes the cluster for all hosts; leave /local out.")
+    if "local" in options and spec.name in ("create", "addhost", "removehost", "weight"):
+        raise SyntaxProblem(f"'nlb {spec.name}' acts on the hosts that it names; leave /local out.")
     edit = own[1].casefold() if own[1:] else ""
     for name, value in options.items():
         if name in _FLAGS and value:

@@ -67,7 +67,7 @@ def test_a_terminal_is_asked_once_and_only_about_risks(running, answer):
 
 def test_a_restore_shows_the_running_group_before_its_question(running, answer):
     answer("n\n")
-    output = running("/restore:5", status=CANCELLED)
+    output = running(f"/restore:{running.access.history(after=0, limit=1)[0].cursor}", status=CANCELLED)
     assert output.count("[y/N]") == 1
     assert output.index("Group WEB is running and would be stopped and deleted.") < output.index("[y/N]")
 

@@ -21,6 +21,8 @@ from tests.releases.released import PREVIOUS, released
 
 pytestmark = [pytest.mark.suite("compatibility"), pytest.mark.slow]
 
+FORMER_CLUSTER_NAMES = ("import", "monitor", "validate", "diagnose", "stress", "log", "mirror", "fileserver")
+
 
 class Accepted(NamedTuple):
     """A line that a release accepts, with its meaning then and now. A refused line means None."""
@@ -74,13 +76,17 @@ def has_slash_option(line):
 
 
 def test_accepted_lines_keep_their_meaning(accepted):
-    assert [case for case in accepted if case.new != case.old] == []
+    """A line may be refused now, because a part of it was ignored. No cluster is named like an object any more."""
+    kept = [case for case in accepted if case.new is not None and case.line[1] not in FORMER_CLUSTER_NAMES]
+
+    assert len(kept) > 2_000
+    assert [case for case in kept if case.new != case.old] == []
 
 
-def test_accepted_lines_do_not_become_linux_style_commands(accepted, typed):
+def test_accepted_lines_become_linux_style_only_if_they_are_valid_commands(accepted, typed):
     lines = [typed[tuple(case.line)] for case in accepted if tuple(case.line) in typed]
-    # These two are commands unless a cluster has that name, as in the previous release.
-    taken_over = [line for line in lines if is_linux_style(line) and line[0] not in ("patch", "mirror")]
+    lines = [line for line in lines if meaning_now(("cluster", *grammar_words(line)))]
+    taken_over = [line for line in lines if is_linux_style(line) and not program.is_valid(grammar_words(line))]
 
     assert taken_over == []
 

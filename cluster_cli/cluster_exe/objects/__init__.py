@@ -52,9 +52,6 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
 }
 """All objects, by name."""
 
-LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log", "mirror", "fileserver")
-"""Objects added in later releases. An existing cluster may have one of these words as its name."""
-
 OBJECT_KEYWORDS: Final = {
     **{f"{spec.name}s": spec for spec in OBJECTS.values() if spec.name in ("node", "group", "resource", "network")},
     **{word: spec for spec in OBJECTS.values() for word in (spec.name, *spec.aliases)},

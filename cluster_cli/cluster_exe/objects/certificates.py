@@ -29,7 +29,7 @@ ADMIN_CERTIFICATE = ObjectSpec(
         modifier("/role:ROLE", "read-only, operator or administrator; read-only by default.").of("create"),
         modifier(
             "/folder:DIRECTORY", "The output directory; ~/.config/clussvc/CLUSTER by default, - for standard output."
-        ).of("create", harmless=True),
+        ).of("create"),
         HELP,
     ),
 )

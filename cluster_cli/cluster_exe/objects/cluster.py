@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import COMMON, HOLD, NODES, WAIT, WHAT_IF, hold, secret_options, status
-from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query, windows_only
+from cluster_cli.cluster_exe.spec import ANY_CHANGE, Invocation, ObjectSpec, action, modifier, query, windows_only
 from cluster_cli.commands import kinds
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
@@ -156,7 +156,7 @@ CLUSTER = ObjectSpec(
         action("/join:TOKEN", "join", help="On a new machine: join the cluster that issued the token.", run=_join),
         action("/addnodes|add[:NODE,...]", "node add", run=_add_nodes),
         modifier("/validfor:SECONDS", "With /addnodes: how long the tokens are valid; an hour by default.").of(
-            "addnodes", excludes=("nodes",), harmless_with=("addnodes",)
+            "addnodes", excludes=("nodes",)
         ),
         action("/rename|ren:NEWNAME", "rename"),
         query("/version|ver", "version"),
@@ -203,7 +203,7 @@ CLUSTER = ObjectSpec(
             "create", "addnodes", "startup"
         ),
         modifier("/minimum|min", "With /create: do not search for a quorum disk.").of(
-            "create", harmless=True, excludes=("nodes", "quorumresource")
+            "create", excludes=("nodes", "quorumresource")
         ),
         action(
             "/quorumresource|quorum[:QUORUM]",
@@ -233,9 +233,7 @@ CLUSTER = ObjectSpec(
         modifier("/erase", "With /quorum: overwrite data on the disk, unless it is a resource's.").of(
             "quorumresource", "create"
         ),
-        modifier("/force", "With /witness: accept one that may fail with a node.").of(
-            "quorumresource", "create", harmless=True
-        ),
+        modifier("/force", "With /witness: accept one that may fail with a node.").of("quorumresource", "create"),
         query("/listnetpriority|listnetpri", "network priorities"),
         action(
             "/setnetpriority|setnetpri:NETWORK[,NETWORK...]",
@@ -258,16 +256,12 @@ CLUSTER = ObjectSpec(
             "config undo",
             help="Undo one change (see explain /changes; or last), and keep all later ones.",
         ),
-        modifier("/prune", "With /apply: delete objects that are not in the file.").of(
-            "apply", "restore", harmless=True
-        ),
+        modifier("/prune", "With /apply: delete objects that are not in the file.").of("apply", "restore"),
         modifier("/var:NAME=VALUE", "With /apply: replace ${NAME} in the file; separate several by commas.").of(
             "apply"
         ),
         modifier("/varfile:FILE", "With /apply: an environment file with such variables.").of("apply"),
-        modifier("/yes", "Do not ask for confirmation.").of(
-            "apply", "restore", "undo", "shutdown", "rebalance", "upgrade", "quorumresource", harmless=True
-        ),
+        modifier("/yes", "Do not ask for confirmation.").of(*ANY_CHANGE),
         *secret_options("quorumresource"),
         *(each._replace(aliases=("test",)) if each is WHAT_IF else each for each in COMMON),
         *_WINDOWS_OPTIONS,

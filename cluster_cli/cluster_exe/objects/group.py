@@ -112,7 +112,7 @@ GROUP = ObjectSpec(
         query("NAME /logs", "group logs"),
         *LOG_MODIFIERS,
         WAIT.of("moveto", "online", "offline", "restart"),
-        YES.of("delete", "moveto", "online", "offline", "adddependency", "properties"),
+        YES,
         *secret_options("create"),
         *COMMON,
     ),

@@ -25,8 +25,8 @@ IMPORT = ObjectSpec(
         modifier("/address:ADDRESS/PREFIX", "For smb.conf and exports: the address of a new group.").of("list"),
         modifier("/disk:DEVICE", "For smb.conf and exports: the shared disk of a new group.").of("list"),
         modifier("/mount:DIRECTORY", "Where that disk is mounted; by default /srv/GROUP.").of("list"),
-        REASON.of("list", harmless=True),
-        WHAT_IF.of("list", harmless=True),
+        REASON.of("list"),
+        WHAT_IF.of("list"),
         HELP,
     ),
 )

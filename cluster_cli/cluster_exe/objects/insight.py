@@ -79,7 +79,7 @@ VALIDATE = ObjectSpec(
     options=(
         NODES.of("validate"),
         modifier("/port:PORT", "With /nodes: the port that the nodes will use.").of(
-            "validate", needs={"validate": "nodes"}, harmless=True
+            "validate", needs={"validate": "nodes"}
         ),
         _REPORT.of("validate"),
         HELP,

@@ -50,14 +50,10 @@ LOG = ObjectSpec(
         query("/list", help="Show the last ten minutes (the default)."),
         query("/generate|gen|g", "log export"),
         query("/support[:FILE]", "log bundle"),
-        modifier("/copy[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of(
-            "generate", harmless=True
-        ),
-        modifier("/span:MINUTES", "Only this many minutes back.").of("list", "generate", "support", harmless=True),
+        modifier("/copy[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of("generate"),
+        modifier("/span:MINUTES", "Only this many minutes back.").of("list", "generate", "support"),
         modifier("/node:NODE", "Only this node's log.").of("list", "generate", "support"),
-        modifier("/localtime", "Use this machine's time zone instead of UTC.").of(
-            "list", "generate", "support", harmless=True
-        ),
+        modifier("/localtime", "Use this machine's time zone instead of UTC.").of("list", "generate", "support"),
         modifier(
             "/level:0..5", "Set the log level of all nodes: errors (1), warnings (2), normal (3) or everything."
         ).of("level", "size", "trace"),
@@ -106,7 +102,7 @@ EVENTS = ObjectSpec(
         modifier("/kind:KIND", "Only events of this kind (group) or name (group.moved); --output json shows both.").of(
             "list"
         ),
-        modifier("/csv", "Print CSV for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
+        modifier("/csv", "Print CSV for a spreadsheet.").of("list", excludes=("follow",)),
         modifier("/follow", "Keep printing new events until interrupted.").of("list"),
         HELP,
     ),

@@ -27,9 +27,7 @@ NODE = ObjectSpec(
     options=(
         status("Show the state of the node or of all nodes (the default).", _status),
         action("/pause", "node pause", run=_pause),
-        modifier("/drain", "With /pause: move its groups to other nodes.").of(
-            "drain", "pause", harmless_with=("stop", "resume")
-        ),
+        modifier("/drain", "With /pause: move its groups to other nodes.").of("drain", "pause"),
         action("/resume", "node resume"),
         HOLD,
         action("/start", "node start"),
@@ -64,8 +62,8 @@ NODE = ObjectSpec(
         modifier("/transient", "The attribute lasts only until the node goes down.").of(
             "setattribute", "deleteattribute"
         ),
-        WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup", "replace"),
-        YES.of("stop", "setattribute", "deleteattribute", "start", "replace"),
+        WAIT.of("drain", "pause", "resume", "start", "stop", "evict", "forcecleanup", "replace"),
+        YES,
         *secret_options(),
         *COMMON,
     ),

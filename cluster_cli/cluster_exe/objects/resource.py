@@ -17,6 +17,7 @@ from cluster_cli.cluster_exe.common_options import (
 from cluster_cli.cluster_exe.properties import values_of
 from cluster_cli.cluster_exe.spec import (
     ANY_ACTION,
+    ANY_CHANGE,
     Invocation,
     ObjectSpec,
     OptionSpec,
@@ -129,14 +130,13 @@ RESOURCE = ObjectSpec(
             "logs",
             *LISTINGS,
             confirms=_ON_WHOLE_RESOURCE,
-            harmless_with=("registerdns",),
         ),
         action("NAME /create", help="Create a resource, with /group and /type.", run=_create),
         modifier("/group:GROUP", "With /create: the group it belongs to. Otherwise: only resources of this group.").of(
             *ANY_ACTION
         ),
         modifier("/type:TYPE", "With /create: its type. Otherwise: only resources of this type.").of(*ANY_ACTION),
-        modifier("/separate", "With /create: run it in a separate resource monitor.").of("create", harmless=True),
+        modifier("/separate", "With /create: run it in a separate resource monitor.").of("create"),
         action("NAME /delete|del", "resource delete", help="Delete the resource."),
         action("NAME /rename|ren:NEWNAME", "resource rename"),
         action(
@@ -156,17 +156,7 @@ RESOURCE = ObjectSpec(
             run=_maintenance,
         ),
         action("NAME /forceleader:NODE", "resource promote", help="Promote that node's replica; commits may be lost."),
-        modifier("/yes", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(
-            "forceleader",
-            "delete",
-            "offline",
-            "disable",
-            "properties",
-            "adddependency",
-            "removedependency",
-            "setdependency",
-            harmless=True,
-        ),
+        modifier("/yes", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(*ANY_CHANGE),
         query(
             "NAME /listdependencies|listdep",
             help="Show its direct dependencies.",

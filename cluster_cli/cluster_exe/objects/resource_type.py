@@ -31,7 +31,7 @@ RESOURCE_TYPE = ObjectSpec(
         query("NAME /listowners", "type nodes"),
         action("NAME /create", "type register", run=_register),
         modifier("/dllname|dll:FILE", "With /create: accepted but not needed; a type is found by its name.").of(
-            "create", harmless=True, may_be_empty=True
+            "create", may_be_empty=True
         ),
         modifier("/type[:NAME]", "With /create: the type's name in the package; it must equal NAME.").of(
             "create", may_be_empty=True, repeats_name=True

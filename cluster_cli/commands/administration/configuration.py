@@ -191,13 +191,8 @@ def rollback(session: Session, when: str) -> Screen:
         raise UsageError(f"{when!r} is a file; restore a backup with 'cluster config restore'.")
     cursor = int(when) if when.isdecimal() else _cursor_at(session, common.converted("WHEN", TIME, when), when)
     if when.isdecimal() and not _is_event(session, cursor):
-        if session.on_risk != "warn":
-            message = f"This node has no event {when}, so nothing was changed. {_why_no_event(session, cursor)}"
-            raise CommandFailed(Win32.INVALID_STATE, message, "cannot-undo")
-        session.print_warning(
-            f"Warning: This node has no event {cursor}. The target is the configuration before all events with a "
-            "higher number. An event's ID, such as 1135, is not its number."
-        )
+        message = f"This node has no event {when}, so nothing was changed. {_why_no_event(session, cursor)}"
+        raise CommandFailed(Win32.INVALID_STATE, message, "cannot-undo")
     return apply_document(session, {}, False, cursor)
 
 

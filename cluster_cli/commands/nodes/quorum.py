@@ -114,10 +114,7 @@ def _await_change(session: Session) -> None:
     if progress is WaitState.DONE:
         return
     message = f"{reason} The change continues; this command has stopped waiting."
-    if session.waits:
-        raise CommandFailed(STATUS_PENDING, message, "failed")
-    # The change is committed, which scripts of earlier releases know as success.
-    session.note(message)
+    raise CommandFailed(STATUS_PENDING, message, "failed")
 
 
 @change("quorum set-witness")

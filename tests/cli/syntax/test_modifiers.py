@@ -56,7 +56,6 @@ def test_every_modifier_declares_its_actions(spec):
             assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/cluster_exe/objects/'
             assert {
                 *option.actions,
-                *option.harmless_with,
                 *option.confirms,
                 *option.needs.values(),
                 *option.excludes,
@@ -81,6 +80,13 @@ REFUSED = {
     "cluster group WEB '/moveto:\"\"'": "/moveto: has an empty value",
     "cluster group PAR /offline '/node: '": "/node needs an argument",
     "cluster group WEB /online:": "/online: has an empty value",
+    "cluster group WEB /rename:SHOP /wait": "/wait belongs to",
+    "cluster '' node": "name of the cluster is empty",
+    "cluster group /reason:because": "/status changes nothing",
+    "cluster group DB /prop /whatif": "/properties changes nothing",
+    "cluster group WEB /offline /wait:": "/wait: has an empty value",
+    "cluster group WEB /templates": "lists all templates",
+    "nlb addhost FARM NODE3 /local": "the hosts that it names",
     "cluster group WEB /hold:": "/hold: has an empty value",
     "cluster admincert ann /revoke:": "/revoke: has an empty value",
     "cluster admincert ann /revoke /role:operator": "/role belongs to /create",
@@ -107,7 +113,7 @@ REFUSED = {
 }
 
 
-def test_a_part_that_would_have_narrowed_the_action_is_refused(run):
+def test_a_part_that_would_be_ignored_is_refused(run):
     before = online(run), run("cluster /export")[1]
 
     for line, message in REFUSED.items():
@@ -117,20 +123,9 @@ def test_a_part_that_would_have_narrowed_the_action_is_refused(run):
     assert (online(run), run("cluster /export")[1]) == before
 
 
-def test_a_harmless_part_causes_a_warning_and_the_command_runs(run):
-    code, _, err = run("cluster res DBApp /offline /yes")
-    assert code == 0 and "Warning" not in err and ("DB", "NODE2") not in online(run)
-    for line, message in {
-        "cluster group WEB /rename:SHOP /wait": "/wait belongs to",
-        "cluster res DBApp /online /yes": "/yes belongs to /forceleader",
-        "cluster '' node": "name of the cluster is empty",
-        "cluster group /reason:because": "/status changes nothing",
-        "cluster group DB /prop /whatif": "/properties changes nothing",
-        "cluster group SHOP /online /wait:": "It was read as /wait.",
-    }.items():
-        code, _, err = run(line)
-        assert code == 0 and err.startswith("Warning: ") and message in err, line
-    assert {("SHOP", "NODE1"), ("DB", "NODE2")} <= online(run)
+def test_any_change_takes_yes(run):
+    assert run("cluster res DBApp /offline /yes")[0] == 0
+    assert run("cluster res DBApp /online /yes")[0] == 0
 
 
 def test_a_selection_that_matches_the_named_object_is_accepted(run):
@@ -158,7 +153,7 @@ def test_a_selection_that_matches_the_named_object_is_accepted(run):
 
 
 def test_a_local_report_may_name_only_the_answering_host(run):
-    assert run("nlb create FARM /ip:10.0.0.200 /mask:255.255.255.0 /hosts:NODE1,NODE2 /fullname: /local")[0] == 0
+    assert run("nlb create FARM /ip:10.0.0.200 /mask:255.255.255.0 /hosts:NODE1,NODE2 /fullname:")[0] == 0
 
     for command in ("connections", "history", "params", "display", "reload"):
         assert run(f"nlb {command} FARM:NODE1")[0] == run(f"nlb {command} FARM")[0] != 87

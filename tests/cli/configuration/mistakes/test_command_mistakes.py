@@ -23,9 +23,9 @@ def web(run):
 
 def test_a_mistyped_command_gets_one_line_with_the_command_meant(web):
     for line, code, advice in (
-        ("group stop", 149, "'cluster group stop --help'"),
+        ("group stop", 2, "'cluster group stop --help'"),
         ("statsu", 217, "'cluster status'"),
-        ("stop", 217, "Add --all"),
+        ("stop", 2, "Add --all"),
         ("group WEB stop", 2, "'cluster group stop WEB'"),
         ("res APP set Password=hunter2", 2, "'cluster resource set APP ...'"),
         ("group satrt WEB", 2, "'cluster group start'"),
@@ -37,12 +37,12 @@ def test_a_mistyped_command_gets_one_line_with_the_command_meant(web):
     assert '"code": "group-not-found"' in web("group move --output json").stdout
 
 
-def test_list_shows_the_list_unless_an_object_has_that_name(web):
+def test_list_shows_the_list_even_if_an_object_has_that_name(web):
     for kind in ("group", "node", "resource", "network", "fence", "restype"):
         done = web(f"{kind} list")
         assert (0, web(f"{kind} list --all").output) == (done.exit_code, done.output)
     web("group list /create")
-    assert "WEB" not in web("group list").output
+    assert "WEB" in web("group list").output
 
 
 def test_a_rollback_needs_the_number_of_an_event(web, access):
@@ -51,7 +51,7 @@ def test_a_rollback_needs_the_number_of_an_event(web, access):
         assert (1, True) == (done.exit_code, "has no event" in done.stderr), done.output
     assert access.config().group_named("WEB")
     old = web("/restore:1135 /whatif")
-    assert (0, True) == (old.exit_code, "Warning: This node has no event 1135" in old.stderr)
+    assert old.exit_code and "This node has no event 1135" in old.stderr
     assert not web(f"/restore:{access.history(after=0, limit=1)[0].cursor} /whatif").stderr
 
 
@@ -92,7 +92,7 @@ def test_a_notification_may_name_the_events_of_suspension(run):
     assert 0 == run("config set NotifyEvents=group.resumed,group.terminated").exit_code
 
 
-def test_a_mistyped_event_filter_is_an_error_and_a_note_in_the_cluster_exe_syntax(web):
+def test_a_mistyped_event_filter_is_an_error_in_both_syntaxes(web):
     for filters, code, advice in (
         ("--object WBE", 4, "did you mean 'WEB'"),
         ("--kind rgoup", 2, "did you mean 'group'"),
@@ -108,7 +108,7 @@ def test_a_mistyped_event_filter_is_an_error_and_a_note_in_the_cluster_exe_synta
         done = web(f"events list {filters}")
         assert (code, "", True) == (done.exit_code, done.stdout, advice in done.stderr), done.output
     old = web("events /object:WBE")
-    assert (0, True) == (old.exit_code, "did you mean 'WEB'" in old.stderr)
+    assert (87, True) == (old.exit_code, "did you mean 'WEB'" in old.stderr)
     web("group delete WEB --force")
     assert 0 == web("events list --object WEB --kind fence").exit_code
 
@@ -210,12 +210,12 @@ def test_a_move_to_the_owner_reports_that_it_does_not_stop_a_failback(web, acces
     assert "failback" not in web("group move WEB NODE3").stderr
 
 
-def test_rebalance_with_an_option_is_the_command_unless_a_cluster_has_that_name(run):
+def test_rebalance_with_an_option_is_the_command_even_if_a_cluster_has_that_name(run):
     for options in ("--wait", "--force", "--force --wait"):
         assert run(f"rebalance {options}").output == "No move would improve the placement.\n"
     run("/rename:rebalance")
     status = run("rebalance --force")
-    assert status.exit_code == 0 and "No move" not in status.output
+    assert status.exit_code == 0 and "No move" in status.output
 
 
 def test_pending_moves_are_described():
@@ -294,3 +294,9 @@ def test_an_apply_does_not_wait_for_another_group_that_is_failing_over():
     starts = [{"group": "OTHER", "resources": ["APP"]}, {"group": "WEB#1", "resources": ["SITE#1"]}]
 
     assert ["WEB#1"] == _started_groups({"values": values, "impact": {"starts": starts}})
+
+
+def test_a_quorum_change_that_is_not_in_effect_is_unfinished_also_in_a_script(run, monkeypatch):
+    monkeypatch.setattr("cluster_cli.commands.nodes.quorum.CHANGE_S", 0.1)
+
+    assert run("quorum set disk --path /dev/sdc --erase").exit_code == 8
