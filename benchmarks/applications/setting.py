@@ -126,7 +126,7 @@ def open_setting() -> Iterator[Setting]:
         )
         setting.sql("create table orders (number int primary key)")
         setting.sh(
-            f"cluster group create MOVING --template application address={MOVING}/24 program='sleep 86400';"
+            f"cluster group create MOVING --template application user=root address={MOVING}/24 program='sleep 86400';"
             f"cluster group start MOVING --wait; cluster deploy {write_release(setting.directory, 'first')}"
         )
         setting.wait_until_healthy()

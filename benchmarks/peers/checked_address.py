@@ -90,7 +90,14 @@ def _attempts(node: Node) -> list[tuple[bool, float]]:
 def _clussvc(lab: Lab) -> Callable[[], object]:
     cluster = Cluster(lab)
     cluster.form("lan")
-    values = ("check=command", "target=/run/check", f"interval={INTERVAL_S * 1000}", f"fall={FALL}", "rise=1")
+    values = (
+        "check=command",
+        "target=/run/check",
+        "user=root",
+        f"interval={INTERVAL_S * 1000}",
+        f"fall={FALL}",
+        "rise=1",
+    )
     cluster.command("group", "WEB", "/create", "/template:checked-address", f"address={VIP}/{NETMASK_BITS}", *values)
     cluster.command("group", "WEB", "/online", "/wait:60")
     return partial(cluster.command, "group", "WEB", "/clearfailures")

@@ -48,9 +48,8 @@ def resolve_document_format(info: TypeDeclaration | None, one: Assigned) -> Assi
     if info is None or known is None or (info.package and not has_traits(info)):
         return one
     if is_list and known.syntax == "command":
-        if len(one.parts) < 2:
-            return one  # Release 0.3.0 read a single item as the whole line.
-        return replace(one, text=shlex.join(one.parts))
+        is_url = len(one.parts) == 1 and re.match(r"\w+://", one.text)  # A check may be a URL instead of a command.
+        return one if is_url else replace(one, text=shlex.join(one.parts))
     if not is_list and known.name.casefold() in VARIABLE_LISTS and "\n" in one.text:
         return replace(one, parts=tuple(one.text.splitlines()))
     if not is_list and "," in one.text and known.kind == "M" and not has_commas(known):
@@ -85,7 +84,7 @@ def comma_notes(info: TypeDeclaration, assigned: Iterable[Assigned]) -> Iterator
         known = info.property_named(one.name)
         is_one_item = one.format == DOCUMENT_LIST and len(one.parts) == 1
         if known is not None and is_one_item and known.syntax == "command" and " " in one.text:
-            yield f"The only item of {known.name} was split at its spaces. To keep them, put quotes inside the text."
+            yield f"The only item of {known.name} is one word, with its spaces. Give each argument an item of its own."
         if (
             known is None
             or known.name not in ("Environment", "SecretEnvironment", "Settings")

@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from clussvc.admin.checks.change_effects import problem_notes
+from clussvc.admin.checks.lost_users import lost_user_refusal
 from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC, second_user_refusal
 from clussvc.admin.checks.storage.unprotected_disks import consent_refusal
 from clussvc.admin.claims import claim_refusal
@@ -79,6 +80,10 @@ class DryRun:
         self._config = replace(access.config(), recent={})
         self.restoring = restoring
         """True if the changes restore an earlier configuration. Validation errors in their values then become notes."""
+        self.reverting = False
+        """True if the changes take back a deployment that has failed. They return to what ran, so nothing is gained."""
+        self.rolling_back = False
+        """True if the changes return to a revision. The cluster has accepted its values, so they are not new input."""
         self.updates: list[Update] = []
         self.notes: list[str] = []
         """Notes for the administrator about these changes."""
@@ -164,7 +169,7 @@ def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]
     before = dry_run.config()
     dry_run.execute(update)
     after = dry_run.config()
-    refusal = violation_refusal(access, before, after)
+    refusal = lost_user_refusal(before, after) or violation_refusal(access, before, after)
     if refusal or not any(isinstance(part, _MAY_CLAIM) for part in parts):
         return refusal
     refusal = claim_refusal(access, before, after, notes, complete=False)
@@ -215,7 +220,9 @@ def prepare(
 
 
 def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry_run: DryRun) -> Report | None:
-    """Judge the configuration that a batch produces. A restore is refused only for the quorum disk."""
+    """Judge the configuration that a batch produces. A restore is refused only for the quorum disk and users."""
+    if not dry_run.reverting and (lost_user := lost_user_refusal(before, after)):
+        return lost_user
     conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
     violation = violation_refusal(access, before, after)
     if not dry_run.restoring:

@@ -230,7 +230,7 @@ class TimingMonitor:
         if group is not None:
             meter.threatened(group.name, threat)
         elif former := slow_group_without_wait(config):
-            meter.threatened(former.name, threat, weakness="waits for no owner before 'cluster upgrade defaults'")
+            meter.threatened(former.name, threat, weakness="waits for no owner before 'cluster upgrade finish'")
         if context.now_ms > threat.ended_ms + context.timing.release_budget_ms + RELEASE_REPORT_MS:
             self._threat = None
 

@@ -133,6 +133,7 @@ VALIDATION: Final = {
     "unsafe-setting": "A server's configuration has an unsafe setting.",
     "versions-differ": "A resource's script, image or server differs between nodes.",
     "property-mistake": "A property is misspelled, or has a wrong value.",
+    "runs-as-root": "A program runs as root. It is a warning if its User is not set.",
     "path-order": "A resource starts after a disk because of their paths.",
     "path-disk-offline": "A disk is set to offline, although a resource that may use it is not.",
     "path-order-reversed": "Dependencies make a resource start before the disk that holds one of its paths.",
@@ -150,7 +151,6 @@ VALIDATION: Final = {
     "failover-cost-unknown recovery-time-unknown": "A part of a group's failover cannot be measured, or has not been.",
     "wait-cut-short": "A group's node would be fenced for another group before its wait is over.",
     "backups-untested": "A database has backups, but no schedule for restore tests.",
-    "former-defaults": "Groups from before an upgrade do not wait for a silent owner.",
     "no-suspension suspension-off": "A group cannot be suspended, or its SuspendTimeout is 0.",
     "failure-tolerated single-point-of-failure": (
         "The failure of any one node, network or site is tolerated, or that of this one is not."

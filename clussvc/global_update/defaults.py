@@ -1,14 +1,18 @@
-"""Better defaults, which the objects of an upgraded cluster get only on request (``cluster upgrade defaults``)."""
+"""Better defaults for the objects of an upgraded cluster. They get them with functional level 5, or on request."""
 
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
-from clussvc.global_update.result import Accepted, Result, event_records, with_groups
+from clussvc.global_update.result import Accepted, event_records, with_groups
 from clussvc.global_update.updates import AdoptDefaults
 from clussvc.model.config import Config, Group
 from clussvc.model.records import Record
 from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
+
+ADOPTED_LEVEL: Final = 5
+"""Raising the level to this one replaces the former defaults."""
 
 
 def initial_failover_delay(level: int) -> int:
@@ -22,7 +26,7 @@ def groups_with_former_delay(config: Config) -> list[Group]:
     return [group for group in groups if group.failover_delay_s == 0 and not group.failover_delay_was_set]
 
 
-def adopt_defaults(config: Config, update: AdoptDefaults) -> Result:
+def adopt_defaults(config: Config, update: AdoptDefaults) -> Accepted:
     """Replace the former defaults."""
     changed = [replace(group, failover_delay_s=MEASURED_DELAY) for group in groups_with_former_delay(config)]
     records: list[Record] = []

@@ -1,4 +1,4 @@
-"""Finds shell syntax in the commands of a program, which run without a shell."""
+"""Finds shell syntax in the commands and settings of a program, which runs without a shell."""
 
 from __future__ import annotations
 
@@ -8,24 +8,37 @@ from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.user_input.known_settings import SettingProblem
-from clussvc.model.user_input.program_hooks import PREPARE_COMMAND, RELEASE_COMMAND
+from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND
+from clussvc.model.user_input.program_values import text_of
 from clussvc.resource_manager.known_types import find_type
 
-_HOOKS: Final = (PREPARE_COMMAND, RELEASE_COMMAND)
-_COMMANDS: Final = (*_HOOKS, "CommandLine", "ReadinessCheck", "LivenessCheck")
+_COMMANDS: Final = (PREPARE_COMMAND, RELEASE_COMMAND, "CommandLine", "ReadinessCheck", "LivenessCheck")
+_NEVER_EXPANDED: Final = ("CurrentDirectory", IMAGE, "User", "Group")
+_VARIABLE: Final = re.compile(r"\$\{([A-Za-z_]\w{0,63})[:}]")
 _QUOTED: Final = re.compile(r"""\\[^\n]|'[^']*'?|"(?:\\.|[^"\\])*+"?""", re.DOTALL)
 _SYNTAX: Final = re.compile(r"[|&;<>]{1,2}|`|\$(?=[\w{(])|(?<!\S)[#~]|(?<=/)\*|\*(?=\.)")
 _USE_SHELL: Final = "no shell is run. Use sh -c '...'"
 
 
 def shell_mistakes(config: Config, resource: Resource) -> Iterator[SettingProblem]:
-    """Yield the mistakes in the commands of a program. What release 0.4.0 accepted is only doubtful."""
+    """Yield the mistakes of a program: syntax that needs a shell, and variables that nothing will expand."""
     if not supports_hooks(config, resource):
         return
-    for name in _COMMANDS:
-        reason = shell_problem(str(resource.private.get(name, "")))
+    for name in (*_COMMANDS, *_NEVER_EXPANDED):
+        text = text_of(resource.private, name)
+        if name in _COMMANDS:
+            reason = _variable_problem(text.partition(" ")[0]) or shell_problem(text)
+        else:
+            reason = _variable_problem(text)
         if reason:
-            yield SettingProblem(name=name, reason=reason, certain=name in _HOOKS)
+            yield SettingProblem(name=name, reason=reason)
+
+
+def _variable_problem(text: str) -> str:
+    variable = _VARIABLE.search(text)
+    if variable is None:
+        return ""
+    return f"it still has ${{{variable[1]}}}; add --var {variable[1]}=VALUE for a YAML file, or write the value itself"
 
 
 def shell_problem(line: str) -> str:

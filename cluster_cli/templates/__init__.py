@@ -68,7 +68,7 @@ class TemplateValue:
     host_prefix: bool = False
     """The value must be one address with the prefix length 32 or 128, which may be left out."""
     required_with: str = ""
-    """The name of another value. This one must be given if and only if that one is."""
+    """Another value, as NAME or NAME=TEXT. This one must be given if and only if that one is, with that text."""
     former_default: str = ""
     """The directory that was the default before functional level 4; see :mod:`cluster_cli.templates.former`."""
 
@@ -233,8 +233,9 @@ class Template:
                 problems.append(f"{name}=... is missing ({value.help})")
                 continue
             known[name] = text = _substituted(text, known)
-            if value.required_with and bool(typed) != bool(given.get(value.required_with)):
-                problems.append(f"give {name}= and {value.required_with}= together, or neither")
+            if value.required_with and bool(typed) != _is_given(value.required_with, given):
+                other = value.required_with if "=" in value.required_with else f"{value.required_with}="
+                problems.append(f"give {name}= and {other} together, or neither")
             if value.kind == "address":
                 try:
                     if value.host_prefix and text:
@@ -352,6 +353,13 @@ def _content(path: Path) -> dict[str, Any]:
     if any(_names_shared_disk(each.get("private", {})) for each in content["resources"]):
         content.setdefault("values", {}).setdefault(_FENCING_VALUE, {"default": "", "help": _FENCING_HELP})
     return content
+
+
+def _is_given(condition: str, given: Mapping[str, str]) -> bool:
+    """Return whether a value is given. ``condition`` is NAME, or NAME=TEXT for only that text."""
+    name, _, wanted = condition.partition("=")
+    text = given.get(name, "").strip()
+    return text.casefold() == wanted.casefold() if wanted else bool(text)
 
 
 def _names_shared_disk(private: Mapping[str, object]) -> bool:

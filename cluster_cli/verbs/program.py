@@ -33,7 +33,7 @@ _INTRODUCTION: Final = """Administer a high-availability cluster.
 \b
 From three empty machines, with ssh access as root, to a service:
   cluster create DEMO --hosts node1,node2,node3
-  cluster group create WEB --template application address=192.0.2.50/24 program=/srv/web/run
+  cluster group create WEB --template application address=192.0.2.50/24 program=/srv/web/run user=web
   cluster group start WEB
   cluster status"""
 _EPILOG: Final = """'cluster COMMAND --help' describes a command. The usual verbs of systemctl, kubectl, docker and pcs

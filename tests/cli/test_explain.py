@@ -125,7 +125,9 @@ def test_status_names_a_group_whose_client_network_does_not_work(cluster):
     for node in ("NODE1", "NODE2", "NODE3"):
         cluster.access.report_interfaces(node, "")
     subnet = cluster.access.config().node_named("NODE1").addresses[0].rpartition(".")[0]
-    cluster(f"group SHOP /create /template:application program=serve address={subnet}.50/24", "group SHOP /online")
+    cluster(
+        f"group SHOP /create /template:application user=web program=serve address={subnet}.50/24", "group SHOP /online"
+    )
     assert "unreachable" not in cluster("explain SHOP")
 
     for node in ("NODE1", "NODE2", "NODE3"):

@@ -37,7 +37,7 @@ LINKS: Final = "() => [...document.querySelectorAll('a[href^=\"#\"]')].map((each
 def create_application(cluster: Cluster) -> None:
     """Start the group APP on NODE2."""
     values = "program=sleep infinity", f"address={NETWORK}.208/{PREFIX}"
-    cluster.command("group", "APP", "/create", "/template:application", *values)
+    cluster.command("group", "APP", "/create", "/template:application", "user=root", *values)
     cluster.command("group", "APP", "/online:NODE2", "/wait:60")
 
 

@@ -356,7 +356,7 @@ def test_only_a_check_can_name_a_type_in_place_of_a_resource(cluster):
 @pytest.mark.suite("adapters")
 @pytest.mark.usefixtures("_no_trials")
 def test_a_package_leaves_other_resources_alone(cluster):
-    cluster.command("cluster group create WEB --template application address=192.0.2.50/24 program=/bin/true")
+    cluster.command("cluster group create WEB --template application user=root address=192.0.2.50/24 program=/bin/true")
     admin = acting_as(cluster, Role.ADMINISTRATOR)
     refusal = "The plug-in 'journal' does not apply to resource 'WEB Program'"
 

@@ -22,7 +22,14 @@ class Site:
     def create(self, addresses):
         given = ",".join(f"{each}/24" for each in addresses)
         self.command(
-            "group", "WEB", "/create", "/node:NODE1", "/template:application", f"address={given}", "program=sleep 9999"
+            "group",
+            "WEB",
+            "/create",
+            "/node:NODE1",
+            "/template:application",
+            "user=root",
+            f"address={given}",
+            "program=sleep 9999",
         )
         named = ("Name=www", "DnsSuffix=corp.test", f"DnsServers={CLIENT_ADDRESS}", f"TsigKey={KEY}")
         self.command("res", "Name", "/create", "/group:WEB", "/type:Network Name", "/priv", *named)

@@ -41,10 +41,6 @@ def effect_notes(
     resource, info = config.resources.get(desired.id), type_of(config, desired)
     if resource is None:
         return
-    former_user = resource.private.get("User") or "root"
-    is_program = info.property_named("CommandLine") and not info.property_named("Image")
-    if is_program and former_user != "root" and not desired.private.get("User"):
-        yield f"Resource {resource.name!r} has no User any more, so it will run as root instead of {former_user}."
     running = [each for each in (resource, *resource_instances(config, resource)) if each.state is ResourceState.ONLINE]
     changed = _changed(config, desired)
     if not running or not changed or changed == [RELOAD_REQUEST]:

@@ -82,8 +82,7 @@ def _node_problems(config: Config, before: Node, after: Node) -> Iterator[Settin
     meant = closest_name(site, others) if site and len(nodes_in_site(config, site)) == 1 else None
     if meant is not None and not _differ_in_suffix(site.casefold(), meant.casefold()):
         reason = f"{site!r} is nearly the name of site {meant}; use that, or give a new site a less similar name"
-        # Earlier releases accepted any value of the private property.
-        yield SettingProblem(name=SITE, reason=reason, certain=bool(after.site))
+        yield SettingProblem(name=SITE, reason=reason)
     elif meant is not None and meant.casefold().startswith(site.casefold()):
         yield SettingProblem(name=SITE, reason=f"{site!r} is a new site, not site {meant}", certain=False)
     wanted = {config.preferred_site.casefold(), *(each.preferred_site.casefold() for each in config.groups.values())}

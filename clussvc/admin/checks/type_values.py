@@ -64,6 +64,8 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     A restore is never refused for these reasons, because the cluster has accepted its values before.
     """
     refusal = mistake_refusal(config, update, notes)
+    if isinstance(access, DryRun) and access.rolling_back:
+        refusal = None  # The deployment names the mistakes in its notes.
     for resource, names in changed_resources(config, update):
         outcome = _Outcome(notes)
         objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, outcome)

@@ -12,12 +12,10 @@ from typing import Final
 
 from clussvc.admin.document.layout import CLUSTER, EVERY_NODE, RESOURCES, BadDocument, Plain, checked
 from clussvc.codec import to_plain
-from clussvc.global_update.defaults import groups_with_former_delay
 from clussvc.global_update.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, default_at_level
-from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 
 OMITTED: Final = "omitted values"
@@ -62,19 +60,7 @@ def with_defaults(document: Plain, config: Config) -> Plain:
         given = {name.casefold() for name in entry}
         return entry | {name: value for name, value in defaults[kind].items() if name.casefold() not in given}
 
-    return _with_entries(_with_former_delays(checked(rest), config), completed)
-
-
-def _with_former_delays(document: Plain, config: Config) -> Plain:
-    """Let a file from before an upgrade keep its meaning, until ``cluster upgrade defaults`` is run."""
-    if "groups" not in document or config.level < STARTS_LEVEL:
-        return document
-    former = {group.name.casefold() for group in groups_with_former_delay(config)}
-    groups = dict(document["groups"])
-    for name, entry in document["groups"].items():
-        if name.casefold() in former and "failoverdelay" not in map(str.casefold, entry):
-            groups[name] = entry | {"FailoverDelay": "0"}
-    return document | {"groups": groups}
+    return _with_entries(checked(rest), completed)
 
 
 def _defaults(kind: str, level: int) -> Plain:

@@ -17,7 +17,7 @@ from clussvc.admin.redaction import UnprivilegedAccess, redactor_of_call, texts_
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
-from clussvc.deployment.handler import aftermath, comparison, omissions, oversights, pruning, revisions, rollback_notes
+from clussvc.deployment.handler import aftermath, comparison, omissions, pruning, revisions, rollback_notes
 from clussvc.deployment.handler.preflight import preflight
 from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
@@ -83,18 +83,12 @@ class Phases:
             notes += mistake_notes(self._before, after)
             notes += verdict_notes(self._handler.access, self._before, after)
             if self._source.document is not None:
-                oversights.require_variables(self._before, target.resources(after))
                 omissions.require_secrets(self._before, after, target.groups, plans)
                 notes += omissions.notes_of(self._before, target.groups)
                 notes += document_notes(self._before, target.groups)
         changes = [*value_changes(running, after, to_show=True)] or [*value_changes(self._before, after, to_show=True)]
         values = [encoded(change) for change in changes]
         result: Comparison = {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
-        for lost in oversights.lost_users(running, target.resources(after)):
-            if lost.risky and not target.restores:
-                result.setdefault("risks", []).append(lost.text)
-            else:
-                result.setdefault("warnings", []).append(lost.text)
         if after.level >= HOOKS_LEVEL:
             from clussvc.deployment.handler.hook_plan import hooks_of  # A process of release 0.4.0 cannot load it.
 
@@ -192,6 +186,8 @@ class Phases:
         return rehearsal.outcome(self._before)
 
     def _prepare(self, dry_run: DryRun, changes: list[Change], identifier: str) -> None:
+        dry_run.reverting = self._source.revert
+        dry_run.rolling_back = bool(self._source.group)
         if changes:
             self._handler.prepare_batch(dry_run, changes, identifier)
 

@@ -89,8 +89,8 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
         description=_description(plans),
         steps=[*_steps(plans, planned_hooks)],
         state=DEPLOYMENT.encode(state),
-        risks=[*comparison.get("risks", ()), *_risks(cluster, by_group)],
-        warnings=[*comparison.get("warnings", ()), *checks["unchecked"], *_dependents_warnings(cluster, [*by_group])],
+        risks=[*_risks(cluster, by_group)],
+        warnings=[*checks["unchecked"], *_dependents_warnings(cluster, [*by_group])],
         notes=[*comparison["notes"], *_switchover_notes(by_group)],
         details=details,
     )

@@ -14,11 +14,10 @@ from clussvc.diagnostics.prediction import (
 )
 from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.global_update.defaults import groups_with_former_delay
 from clussvc.model.config import Config, Group
 from clussvc.model.problems import Problem, Subject
-from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
-from clussvc.model.suggestions import advice, command
+from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import READINESS_CHECK
 from clussvc.recovery.fencing import failover_awaits_fence, fencing_delay_ms
 from clussvc.recovery.outage import ExpectedOutage
@@ -68,13 +67,9 @@ def _remedy(group: Group, outage: ExpectedOutage) -> str:
 
 
 def wait_findings(snapshot: Snapshot) -> Iterator[Problem]:
-    """Offer the measured wait to groups from before an upgrade, and name the programs that cannot be measured."""
+    """Name the programs whose failover cannot be measured, and the waits that a fence would cut short."""
     config = snapshot.config
     wanted = snapshot.probes.groups or config.groups
-    former = [group for group in groups_with_former_delay(config) if group.id in wanted]
-    names = [group.name for group in former if any(config.resources_of(group.id))]
-    if names:
-        yield _former_default(config, names)
     for group in config.groups.values():
         if group.id in wanted and group.instance_of is None and group.failover_delay_s == MEASURED_DELAY:
             yield from _unchecked(config, group)
@@ -97,14 +92,6 @@ def _cut_short(group: Group, node: str, common_ms: int) -> Problem:
         f"Give the groups on {node} the same FailoverDelay, or keep those that cannot wait on another node.",
         cause="its groups fail over together after the fence, and another one must do so sooner",
     )
-
-
-def _former_default(config: Config, names: list[str]) -> Problem:
-    more = f" and {len(names) - NAMED_MAX} more" if len(names) > NAMED_MAX else ""
-    summary = f"A short pause of a node restarts {', '.join(names[:NAMED_MAX])}{more}, however long that takes"
-    first = "Let" if config.level >= STARTS_LEVEL else "After 'cluster upgrade finish', let"
-    remedy = advice(f"{first} each group wait about as long as its failover would cost:", "upgrade defaults")
-    return Subject("configuration", "cluster", config.name).warning("former-defaults", summary, remedy)
 
 
 def _unchecked(config: Config, group: Group) -> Iterator[Problem]:

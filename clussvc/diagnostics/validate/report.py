@@ -14,7 +14,7 @@ from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.diagnostics.validate.host.report import host_findings
 from clussvc.diagnostics.validate.mount_points import mount_findings
 from clussvc.diagnostics.validate.network_paths import path_findings
-from clussvc.diagnostics.validate.resource_findings import property_findings, verdict_findings
+from clussvc.diagnostics.validate.resource_findings import property_findings, root_findings, verdict_findings
 from clussvc.diagnostics.validate.rows import worst_first
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
 from clussvc.diagnostics.validate.switchovers import switchover_findings
@@ -56,6 +56,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from groups.readiness_findings(config, probes.ready)
     yield from groups.probe_findings(snapshot)
     yield from property_findings(config, probes.groups)
+    yield from root_findings(config, probes.groups)
     yield from switchover_findings(config, probes.groups)
     yield from mount_findings(config, probes.groups)
     yield from claim_findings(config, probes)

@@ -1,4 +1,4 @@
-"""Validation findings about properties: mistakes in stored values."""
+"""Validation findings about properties: mistakes in stored values, and programs that run as root."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.properties import kind_of
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.known_settings import PropertyOwner
+from clussvc.resource_manager.accounts import account_of_resource
 from clussvc.resource_manager.hooks.calls import Answer
 from clussvc.resource_manager.hooks.problems import HOOK_FAILED
 from clussvc.resource_manager.mistakes import mistakes_of
@@ -28,6 +29,28 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
             level = Level.FAIL if mistake.certain else Level.WARNING
             subject = Subject("configuration", kind_of(owner), owner.name)
             yield subject.result(level, "property-mistake", text, remedy, cause=mistake.reason)
+
+
+def root_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:
+    """List the resources that run a program as root. It is a warning unless the resource names root."""
+    for resource in config.resources.values():
+        if resource.instance_of is not None or (groups and resource.group not in groups):
+            continue
+        account = account_of_resource(config, resource)
+        if account is None or not account.is_root:
+            continue
+        subject = about_resource(config, resource, "configuration")
+        if account.is_named:
+            yield subject.passed("runs-as-root", f"{resource.name} runs as root, as its User says")
+        elif account.is_declared:
+            naming = command("resource", "set", resource.name, "User=USER")
+            yield subject.warning(
+                "runs-as-root",
+                f"{resource.name} has no User, and runs as {account.description}",
+                f"Name its user, even if that is root: {naming}",
+            )
+        else:
+            yield subject.passed("runs-as-root", f"The script or agent of {resource.name} runs as root")
 
 
 def verdict_findings(config: Config, answers: Mapping[ResourceId, Answer]) -> Iterator[Problem]:

@@ -18,7 +18,7 @@ from clussvc.global_update.apply.replacement import vacancy_named
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.names import check_name, check_new_name
-from clussvc.global_update.defaults import initial_failover_delay
+from clussvc.global_update.defaults import ADOPTED_LEVEL, adopt_defaults, initial_failover_delay
 from clussvc.global_update.instances import (
     check_instance_names_free,
     check_no_instance,
@@ -39,6 +39,7 @@ from clussvc.global_update.result import (
 from clussvc.global_update.undo_marks import UNDO_EVENT
 from clussvc.global_update.updates import (
     AddJoinToken,
+    AdoptDefaults,
     CreateCluster,
     RecordUndo,
     Rename,
@@ -146,10 +147,12 @@ def set_level(config: Config, update: SetLevel) -> Result:
     message = f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer join it."
     if config.level < AUTONOMY_LEVEL <= update.level:
         config = with_former_guarantee(config)
-    return Accepted(
-        config=with_types(replace(config, level=update.level), update.types),
-        records=event_records("cluster.level", message, kind="cluster", subject=config.name),
-    )
+    raised = with_types(replace(config, level=update.level), update.types)
+    records = event_records("cluster.level", message, kind="cluster", subject=config.name)
+    if not config.level < ADOPTED_LEVEL <= update.level:
+        return Accepted(config=raised, records=records)
+    adopted = adopt_defaults(raised, AdoptDefaults())
+    return Accepted(config=adopted.config, records=(*records, *adopted.records))
 
 
 def set_cluster_properties(config: Config, update: SetClusterProperties, at_ms: int = 0) -> Result:

@@ -18,6 +18,7 @@ from typing import Any, Final, Literal, get_args
 
 from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import ADDRESS_KIND, TRAITS_LEVEL, Capability, State, Syntax, Unit
@@ -31,6 +32,9 @@ PropertyKind = Literal["D", "S", "M"]
 DWORD_MAX: Final = 2**32 - 1
 RESET_CONNECTIONS: Final = "ResetConnections"
 """A property of the address types that needs functional level 2."""
+
+DEFAULTS_LEVEL: Final = 5
+"""From this level on, a new property may have a default. It is registered once the cluster has the property's level."""
 
 STATE_PREFIX: Final = "State."
 """A property whose name starts with this is runtime state, whether it is declared or not."""
@@ -220,12 +224,23 @@ def for_level(info: TypeDeclaration, level: int) -> TypeDeclaration:
     """Return what to register at that functional level. A package that states an API version cannot do without its
     traits, so its registration is refused below TRAITS_LEVEL.
     """
+    info = _without_later_defaults(info, level)
     return info if level >= TRAITS_LEVEL or (info.package and info.api_version) else without_traits(info)
 
 
+def _without_later_defaults(info: TypeDeclaration, level: int) -> TypeDeclaration:
+    """Withhold the defaults of later properties, which an older node would pass to a type that does not know them."""
+    first = max(level + 1, DEFAULTS_LEVEL)
+    private = tuple(replace(known, default=None) if known.level >= first else known for known in info.private)
+    return replace(info, private=private)
+
+
 def adds_traits(old: TypeDeclaration, new: TypeDeclaration) -> bool:
-    """Return whether ``old`` is what was stored of ``new`` below TRAITS_LEVEL. They have the same version."""
-    return old != new and old == without_traits(new)
+    """Return whether ``old`` is what was stored of ``new`` at a lower functional level. They have the same version."""
+    if old == new:
+        return False
+    earlier = (_without_later_defaults(new, level) for level in range(DEFAULTS_LEVEL - 1, LEVEL_MAX + 1))
+    return any(old in (stored, without_traits(stored)) for stored in earlier)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -89,7 +89,7 @@ def upgrade_status(session: Session) -> Screen:
 def adopt_defaults(session: Session) -> Screen:
     """Give the groups from before an upgrade the defaults of new ones. Nothing restarts.
 
-    A FailoverDelay of 0 becomes 'measured', unless it was set after 'cluster upgrade finish'.
+    'cluster upgrade finish' does this too.
     """
     session.change(api.cluster.adopt_defaults())
     return common.done("Groups without a FailoverDelay of their own now wait about as long as a failover would cost.")

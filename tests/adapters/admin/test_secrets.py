@@ -184,7 +184,7 @@ def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp
     (tmp_path / "key").write_text(' "a,b":dword \nsecond line\n')
     run("res", "R", *SCRIPT, f"/secretfile:One={tmp_path}/key,Two=-", given="=x\r\n")
     assert (stored(place)["R"]["One"], stored(place)["R"]["Two"]) == (' "a,b":dword \nsecond line', "=x")
-    template = ("/create", "/template:application", "address=192.0.2.50/24", "/secretfile:program=-")
+    template = ("/create", "/template:application", "user=web", "address=192.0.2.50/24", "/secretfile:program=-")
     run("group", "APP", *template, given="prog hunter-1")
     assert "prog hunter-1" in str(stored(place))
     assert "hunter" not in run("res", "/priv") + run("events", "--output", "json")

@@ -13,7 +13,7 @@ from tests.cli.fake_access import FakeAccess
 
 __all__ = ["cluster"]
 
-CREATE = "group create SHOP --template application program=/bin/true address=10.0.0.60/24 --start"
+CREATE = "group create SHOP --template application user=web program=/bin/true address=10.0.0.60/24 --start"
 
 
 def test_a_template_is_created_and_started_with_one_command(cluster):

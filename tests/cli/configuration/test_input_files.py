@@ -76,7 +76,7 @@ def test_variables_come_from_options_a_file_and_the_named_environment(cluster, m
 def test_every_command_reads_an_environment_file_alike(cluster, text, items):
     file = cluster.directory / "app.env"
     file.write_text(text)
-    template = "--template application program=/bin/true address=192.0.2.50/24"
+    template = "--template application user=web program=/bin/true address=192.0.2.50/24"
     linux_style(cluster, f"group create T {template} --secret-file secret_environment={file}")
     assert cluster.resource("T Program").private["SecretEnvironment"] == items
     for command in (

@@ -12,7 +12,7 @@ from tests.cli.configuration.test_restore import cluster
 
 __all__ = ["cluster"]
 
-CREATE = "/create /node:NODE1 /template:application program=serve address="
+CREATE = "/create /node:NODE1 /template:application user=web program=serve address="
 NOT_CONFIRMED = 1223 % 256
 
 

@@ -225,9 +225,3 @@ def test_the_settings_are_refused_while_older_nodes_may_run_the_program(cluster)
 
     assert "level-too-low" == refusal(User="nobody").code
     assert refusal(CommandLine="/bin/false", User=None) is None
-
-
-def test_an_empty_user_causes_a_warning(cluster):
-    """An unset shell variable is enough to cause it."""
-    assert "run as root" not in linux_style(cluster, "resource set APP User=nobody")
-    assert "run as root instead of nobody" in linux_style(cluster, "resource set APP User=")

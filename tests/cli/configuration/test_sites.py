@@ -70,7 +70,7 @@ def test_a_misspelled_site_can_be_corrected_node_by_node(run):
 
 def test_the_private_property_counts_until_the_common_one_is_set(run, access, sites):
     run("/prop PreferredSite=south")
-    assert "nearly the name" in run("node NODE3 /priv Site=Nroth")
+    assert "nearly the name" in run("node NODE3 /priv Site=Nroth", status=87)
     run("node NODE3 /priv Site=South")
 
     assert "still a PreferredSite" in run("node NODE3 /prop Site=East")

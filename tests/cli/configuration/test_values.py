@@ -105,11 +105,11 @@ def test_a_number_that_is_round_only_in_seconds_gets_a_warning(cluster, value, w
     assert warns == ("it is in milliseconds" in output)
 
 
-def test_a_list_of_one_item_is_the_whole_line_as_in_0_3_0(cluster):
+def test_a_list_of_one_item_is_one_word(cluster):
     output = apply(cluster, "groups: {WEB: {Resources: {APP: {Parameters: {CommandLine: [/opt/my app/run]}}}}}")
 
-    assert "/opt/my app/run" == cluster.resource("APP").private["CommandLine"]
-    assert "was split at its spaces" in output
+    assert "'/opt/my app/run'" == cluster.resource("APP").private["CommandLine"]
+    assert "is one word" in output
 
 
 def test_a_file_may_end_with_a_separator(cluster):

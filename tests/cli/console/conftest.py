@@ -28,7 +28,9 @@ def context():
 def console():
     """A cluster with the group APP, which is online on NODE1. The directory is short enough for a Unix socket."""
     with tempfile.TemporaryDirectory(prefix="console-") as name, fake_console(Path(name), FakeAccess()) as served:
-        served.command("group", "APP", "/create", "/template:application", "program=serve", "address=10.0.0.50/24")
+        served.command(
+            "group", "APP", "/create", "/template:application", "user=web", "program=serve", "address=10.0.0.50/24"
+        )
         served.command("group", "APP", "/online")
         yield served
 

@@ -31,7 +31,8 @@ def fill_new_group(page, name):
     press(page, "New group")
     page.get_by_role("radio", name="application").first.check()
     page.get_by_label("Group name").fill(name)
-    page.locator("[name=program]").fill("/bin/serve <b>")
+    page.locator("[name=program]").fill("/bin/serve '<b>'")
+    page.locator("[name=user]").fill("web")
     page.locator("[name=address]").fill("10.0.0.60/24")
     press(page, "Review")
 
@@ -83,7 +84,7 @@ def test_a_refused_name_keeps_the_form(page):
         press(page, "Cancel")
     open_page(page, "Overview")
     press(page, "New group")
-    expect(page.locator("[name=program]")).to_have_value("/bin/serve <b>")
+    expect(page.locator("[name=program]")).to_have_value("/bin/serve '<b>'")
 
 
 def test_pasted_spaces_are_dropped_and_doubtful_values_get_a_warning(console, page):

@@ -10,7 +10,7 @@ from tests.lab.browser import choose, confirm, expect_text, open_page, press, sa
 
 @pytest.fixture(autouse=True)
 def _database(console):
-    console.command("group", "DB", "/create", "/template:application", "program=db", "address=10.0.0.51/24")
+    console.command("group", "DB", "/create", "/template:application", "user=web", "program=db", "address=10.0.0.51/24")
     console.access.planned = True
 
 

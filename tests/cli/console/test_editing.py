@@ -266,7 +266,9 @@ def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, p
 
 
 def test_a_group_shows_its_expected_outage(console, page):
-    console.command("group", "SLOW", "/create", "/template:application", "address=10.0.0.61/24", "program=/bin/true")
+    console.command(
+        "group", "SLOW", "/create", "/template:application", "user=web", "address=10.0.0.61/24", "program=/bin/true"
+    )
     console.command("group", "SLOW", "/online")
     console.command("group", "SLOW", "/prop", "FailoverDelay=20", "RecoveryTime=10s")
     page.evaluate("location.hash = '#group=SLOW&tab=availability'")

@@ -21,7 +21,9 @@ from tests.lab.browser import confirm, expect_text, open_page, press
 @pytest.fixture
 def console():
     with tempfile.TemporaryDirectory(prefix="console-") as name, fake_console(Path(name), RecentAccess()) as served:
-        served.command("group", "APP", "/create", "/template:application", "program=serve", "address=10.0.0.50/24")
+        served.command(
+            "group", "APP", "/create", "/template:application", "user=web", "program=serve", "address=10.0.0.50/24"
+        )
         served.command("group", "APP", "/moveto:NODE2")
         served.command("group", "APP", "/online")
         yield served

@@ -53,7 +53,9 @@ class RecentAccess(FakeAccess):
 def console():
     """A cluster whose group APP has failed over from NODE2, which is still down."""
     with tempfile.TemporaryDirectory(prefix="console-") as name, fake_console(Path(name), RecentAccess()) as served:
-        served.command("group", "APP", "/create", "/template:application", "program=serve", "address=10.0.0.50/24")
+        served.command(
+            "group", "APP", "/create", "/template:application", "user=web", "program=serve", "address=10.0.0.50/24"
+        )
         served.command("group", "APP", "/moveto:NODE2")
         served.command("group", "APP", "/online")
         served.access.kill("NODE2")
@@ -187,7 +189,9 @@ def test_a_changed_filter_removes_the_old_rows_at_once(console, page, title, lab
 def test_undo_keeps_later_changes_and_restore_shows_what_it_would_delete(console, page):
     console.command("res", "APP Program", "/priv", "CommandLine=broken")
     cursor = console.command("events")["events"][-1]["cursor"]
-    console.command("group", "SHOP", "/create", "/template:application", "program=shop", "address=10.0.0.51/24")
+    console.command(
+        "group", "SHOP", "/create", "/template:application", "user=web", "program=shop", "address=10.0.0.51/24"
+    )
     console.command("group", "SHOP", "/online")
     open_page(page, "History")
     choose(page, f"event {cursor}", "Restore everything to before this")
@@ -280,7 +284,9 @@ def test_an_encrypted_backup_is_restored(console, page):
     page.get_by_label("Repeat the passphrase").fill(passphrase)
     backup = downloaded(page, "Download backup")
     assert not zipfile.is_zipfile(backup)
-    console.command("group", "SHOP", "/create", "/template:application", "program=shop", "address=10.0.0.51/24")
+    console.command(
+        "group", "SHOP", "/create", "/template:application", "user=web", "program=shop", "address=10.0.0.51/24"
+    )
     console.command("group", "SHOP", "/online")
     page.get_by_label("Backup file").first.set_input_files(backup)
     page.get_by_label("Delete what is not in the backup").check()

@@ -75,7 +75,7 @@ def page():
         access, address = FakeAccess(), Path(name) / "admin.sock"
         with AdminServer(access, address):
             page = Page(access, str(address))
-            settings = ["program=a", "address=10.0.0.50/24"]
+            settings = ["program=a", "user=web", "address=10.0.0.50/24"]
             page.run(call("group create", group="APP", template="application", settings=settings))
             page.run(call("group start", group="APP"))
             yield page

@@ -14,7 +14,9 @@ def test_a_failed_client_network_is_explained_as_a_fact_and_counts_as_an_outage(
     for node in NODES:
         cluster.access.report_interfaces(node, "")
     subnet = cluster.access.config().node_named("NODE1").addresses[0].rpartition(".")[0]
-    cluster(f"group SHOP /create /template:application program=serve address={subnet}.50/24", "group SHOP /online")
+    cluster(
+        f"group SHOP /create /template:application user=web program=serve address={subnet}.50/24", "group SHOP /online"
+    )
 
     for node in NODES:
         cluster.access.report_interfaces(node, "", tuple({*NODES} - {node}))

@@ -4,6 +4,7 @@ import json
 
 from clussvc.admin.server import AdminServer
 from clussvc.admin.views.health import assess
+from clussvc.global_update.updates import SetLevel
 from clussvc.metrics.status import health_families
 from clussvc.model.resources.starts import MEASURED_DELAY
 from tests.cli.configuration.linux_style import linux_style
@@ -33,21 +34,19 @@ def test_a_missed_recovery_time_is_reported_with_a_remedy_that_works(cluster):
     assert missed(cluster) == [0]
 
 
-def test_an_upgrade_changes_no_group_and_no_file_until_the_defaults_are_adopted(tmp_path, capsys, monkeypatch):
+def test_an_upgrade_gives_the_measured_wait_to_groups_that_never_set_one(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", 3)
     old = Cluster(tmp_path, capsys)
     with AdminServer(old.access, old.socket):
-        old("group WEB /create", f"res APP /create /group:WEB {APPLICATION}", f"/export:{tmp_path}/full.yaml")
+        old("group WEB /create", "group HURRIED /create", f"res APP /create /group:WEB {APPLICATION}")
         assert "level 4" in old("group WEB /prop FailoverDelay=measured", status=26)
-        assert "level 4" in old("/adoptdefaults", status=26)
-        short = old.file("omitted values: default\ngroups: {WEB: {}}")
+        old.access.execute(SetLevel(level=4))
+        old("group HURRIED /prop FailoverDelay=0")
+        assert old.group("WEB").failover_delay_s == 0
 
+        assert "FailoverDelay: 0 -> measured" in old("/upgrade /whatif")
         old("/upgrade")
-        old(f"/apply:{tmp_path}/full.yaml /yes", f"/apply:{short} /yes", status=3)
-        assert "FailoverDelay: 0 -> measured" in old("/adoptdefaults /whatif")
-        old("/adoptdefaults")
 
         assert old.group("WEB").failover_delay_s == MEASURED_DELAY
-        old(f"/apply:{short} /yes", status=3)
-        old("/undo:last /yes")
-        assert old.group("WEB").failover_delay_s == 0
+        assert old.group("HURRIED").failover_delay_s == 0
+        old(f"/apply:{old.file('{omitted values: default, groups: {WEB: {}}}')} /yes", status=3)

@@ -69,12 +69,10 @@ def test_an_unfinished_upgrade(simulate, code):
     user.fix(code, "cluster upgrade")
 
 
-@covers("former-defaults")
-def test_the_defaults_of_an_earlier_release(simulate):
-    user = simulate(types=())
-    user.create()
-    user.paste(user.suggestion("former-defaults", "cluster upgrade finish"))
-    user.fix("former-defaults", "cluster upgrade defaults")
+@covers("runs-as-root")
+def test_a_program_without_a_user(user):
+    user.create(start=False)
+    user.fix("runs-as-root", USER="nobody")
 
 
 @covers("no-leadership")

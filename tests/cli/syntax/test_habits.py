@@ -13,7 +13,7 @@ __all__ = ["access", "run"]
 
 @pytest.fixture
 def web(run):
-    run("group create WEB --template application address=10.0.0.60/24 program=/bin/app")
+    run("group create WEB --template application user=web address=10.0.0.60/24 program=/bin/app")
 
 
 @pytest.mark.usefixtures("web")

@@ -23,7 +23,7 @@ template list
 template show application
 type list --all
 type show "Generic Application"
-group create SHOP --template application address=10.0.0.60/24 "program=/usr/bin/sleep 9" FailbackDelay=1min
+group create SHOP --template application user=web address=10.0.0.60/24 "program=/usr/bin/sleep 9" FailbackDelay=1min
 group create WEB
 group create OLD
 group rename OLD SPARE
@@ -351,7 +351,7 @@ def test_a_misspelt_common_property_does_not_become_a_private_one(run):
 
 
 def test_the_dependents_of_a_resource_are_listed_in_both_syntaxes(run):
-    run("group create WEB --template application address=10.0.0.60/24 program=/bin/app")
+    run("group create WEB --template application user=web address=10.0.0.60/24 program=/bin/app")
 
     for line in ("resource dependents 'WEB IP' -o json", "res 'WEB IP' /listdependents --output json"):
         assert ["Generic Application"] == [row["type"] for row in json.loads(run(line).stdout)]
@@ -462,10 +462,11 @@ def test_the_verbs_of_other_tools_work_in_scripts(run):
     assert run("group list --output json").stdout == run("group list --all -o json").stdout
 
 
-def test_an_object_with_the_name_of_a_command_keeps_its_line(run):
+def test_a_command_wins_over_an_object_with_its_name(run):
     run("group create list")
 
-    assert run("group list").stdout.startswith("Listing status for resource group 'list'")
+    assert run("group list").stdout == run("group list --all").stdout
+    assert run("group list /status").stdout.startswith("Listing status for resource group 'list'")
 
 
 @pytest.mark.parametrize("name", ["/node.yaml", "x is not a text.yaml", "cluster group A /online"])
@@ -519,7 +520,7 @@ def test_explain_recommends_linux_style_commands(run, access):
 
 
 def test_a_group_is_deleted_with_its_resources_but_a_running_one_needs_force(run, access):
-    run("group create WEB --template application address=10.0.0.60/24 program=/bin/app")
+    run("group create WEB --template application user=web address=10.0.0.60/24 program=/bin/app")
     run("group start WEB")
     before = access.config()
     assert "group WEB (running)" in run("group delete WEB --dry-run").stdout

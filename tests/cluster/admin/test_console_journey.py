@@ -6,6 +6,7 @@ deletion, to the loss of quorum. Clients confirm what the pages show, and axe-co
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -72,7 +73,9 @@ def create_group(page, name, template, **values):
 
 def create_web_service(lab, page):
     """The first command line is wrong. Validation reports that before the group is started."""
-    create_group(page, "WEB", "application", program="no-such-program", address=f"{VIP}/{PREFIX}")
+    create_group(
+        page, "WEB", "application", program="no-such-program", user=str(os.geteuid()), address=f"{VIP}/{PREFIX}"
+    )
     expect_text(page, "WEB Program cannot run on NODE2")
     (lab.directory / "site").mkdir()
     (lab.directory / "site" / "index.html").write_text("welcome")

@@ -189,7 +189,15 @@ def test_explain_predicts_a_node_shutdown_and_a_network_failure(cluster):
 
 
 def test_a_template_reports_what_each_node_is_missing(cluster):
-    made = cluster.command("group", "NEW", "/create", "/template:application", "address=10.77.0.209/24", "program=nope")
+    made = cluster.command(
+        "group",
+        "NEW",
+        "/create",
+        "/template:application",
+        f"user={os.geteuid()}",
+        "address=10.77.0.209/24",
+        "program=nope",
+    )
     assert re.findall(r"NEW Program cannot run on (\w+): there is no program nope", made) == ["NODE1", "NODE2", "NODE3"]
     for args in (("res", "NEW Program"), ("res", "NEW IP"), ("group", "NEW")):
         cluster.command(*args, "/delete")

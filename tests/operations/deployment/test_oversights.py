@@ -5,6 +5,7 @@ import json
 import pytest
 
 from clussvc.admin.server import AdminServer
+from clussvc.global_update.updates import SetResourceProperties
 from clussvc.resource_manager.shell_syntax import shell_problem
 from cluster_cli import streams
 from tests.operations.harness import run_command
@@ -12,7 +13,12 @@ from tests.operations.scenarios.deployment import Releases
 
 
 @pytest.fixture
-def deploy(tmp_path):
+def releases():
+    return Releases()
+
+
+@pytest.fixture
+def deploy(tmp_path, releases):
     def run(*words, typed=True, **parameters):
         entry = {"Type": "Generic Application"} if typed else {}
         entry["Parameters"] = {"CommandLine": "/v1", **parameters}
@@ -20,7 +26,7 @@ def deploy(tmp_path):
         file.write_text(json.dumps({"groups": {"WEB": {"MinHealthyTime": 0, "Resources": {"App": entry}}}}))
         return run_command(tmp_path, "deploy", str(file), *words)
 
-    with AdminServer(Releases(), tmp_path / "s"):
+    with AdminServer(releases, tmp_path / "s"):
         yield run
 
 
@@ -34,26 +40,40 @@ def test_literal_words_pass(line):
     assert not shell_problem(line)
 
 
-def test_shell_syntax_is_refused_in_a_hook_and_noted_in_a_command_line(deploy):
-    refused = deploy(ReleaseCommand="a && b")
+@pytest.mark.parametrize("name", ["ReleaseCommand", "CommandLine", "ReadinessCheck"])
+def test_shell_syntax_is_refused(deploy, name):
+    refused = deploy(**{name: "a && b"})
     assert refused.exit_code and "pass it literally" in refused.stderr
-    noted = deploy(CommandLine="a :$PORT", ReleaseCommand=["sh", "-c", "a && b"])
-    assert noted.exit_code == 0 and "unquoted $" in noted.stderr
+    assert deploy("--dry-run", **{name: ["sh", "-c", "a && b"]}).exit_code == 0
 
 
 @pytest.mark.parametrize("hooks", [{}, {"ReleaseCommand": "/migrate"}])
-def test_a_lost_user_needs_force_unless_an_earlier_release_accepted_the_file(deploy, hooks):
+def test_a_file_that_drops_the_user_is_refused_even_with_force(deploy, hooks):
     deploy(User="nobody", **hooks)
-    assert "loses" not in deploy("--dry-run", User="root", **hooks).output
-    result = deploy(**hooks)
-    assert "will run as root" in result.stderr
-    assert bool(result.exit_code) == bool(hooks)
-    assert deploy("--force", **hooks).exit_code == 0
+    refused = deploy("--force", **hooks)
+    assert refused.exit_code and "User=root" in refused.stderr
+    assert deploy(User="root", **hooks).exit_code == 0
 
 
-def test_a_forgotten_variable_is_refused_before_hooks(deploy):
-    assert "still has ${V}; add --var" in deploy(CurrentDirectory="/${V}", PrepareCommand="/fetch").stderr
-    assert deploy("--dry-run", CurrentDirectory="/${V}").exit_code == 0
+def test_a_rollback_to_a_revision_without_a_user_is_refused_until_root_is_named(deploy, tmp_path):
+    deploy()
+    deploy(User="nobody")
+    refused = run_command(tmp_path, "deploy", "rollback", "WEB", "--force")
+    assert refused.exit_code and "User=root" in refused.stderr
+
+    assert deploy(User="root").exit_code == 0
+    assert run_command(tmp_path, "deploy", "rollback", "WEB", "--to", "1").exit_code == 0
+
+
+def test_a_failed_deployment_that_adds_a_user_is_reverted(deploy, releases):
+    deploy()
+    assert deploy(CommandLine="/bad", User="nobody").exit_code != 0
+    assert releases.config().resource_named("App").private == {"CommandLine": "/v1"}
+
+
+def test_a_forgotten_variable_is_refused(deploy):
+    assert "still has ${V}; add --var" in deploy(CurrentDirectory="/${V}").stderr
+    assert "still has ${V}; add --var" in deploy(CommandLine=["/srv/${V}/run", "-v"]).stderr
     assert deploy("--dry-run", PrepareCommand="sh -c 'ls ${HOME}'").exit_code == 0
 
 
@@ -86,8 +106,15 @@ def test_waiting_input_is_noticed_and_not_consumed(tmp_path, monkeypatch, text):
         assert stream.read() == text
 
 
-def test_a_task_keeps_the_command_line_that_an_earlier_release_accepted(deploy, tmp_path):
+def test_a_stored_mistake_blocks_neither_other_changes_nor_a_rollback(deploy, releases, tmp_path):
     deploy()
-    values = ("CommandLine=/usr/bin/find /tmp -name *.log", "Schedule=@daily")
-    created = run_command(tmp_path, "resource", "create", "Job", "--group", "WEB", "--type", "Scheduled Task", *values)
-    assert created.exit_code == 0, created.output
+    stored = {"CommandLine": "/v1 *.log"}
+    program = releases.config().resource_named("App")
+    releases.execute(SetResourceProperties(resource=program.id, private=stored))
+    run_command(tmp_path, "resource", "restart", "App")
+
+    assert deploy(**stored, Environment=["A=1"]).exit_code == 0
+    assert deploy(CommandLine="/v2").exit_code == 0
+    assert deploy(**stored).exit_code != 0
+    assert run_command(tmp_path, "deploy", "rollback", "WEB").exit_code == 0
+    assert releases.config().resource_named("App").private["CommandLine"] == "/v1 *.log"

@@ -13,7 +13,6 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetLevel,
 )
-from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.starts import NOT_SUSPENDABLE
 from clussvc.model.settings import auto_timing
 from clussvc.resources.types.catalogue import built_in_declarations
@@ -153,16 +152,16 @@ def test_the_prediction_holds_with_each_quorum(log, owner):
         assert_predicts_the_crash(world, *groups)
 
 
-def test_an_upgraded_cluster_waits_only_on_request_and_knows_the_starts_from_before():
+def test_an_upgraded_cluster_waits_from_level_5_on_and_knows_the_starts_from_before():
     with World(nodes=3, seed=0) as world:
         world.form()
         group, hurried = start_group(world, "slow", 5_000), start_group(world, "hurried", 5_000)
-        assert world.do(SetLevel(level=LEVEL_MAX, types=built_in_declarations())) is None
+        assert world.do(SetLevel(level=4, types=built_in_declarations())) is None
         configure(world, hurried, FailoverDelay=0)
         world.run_for(1_000)
         assert predicted(world, group).wait_ms == 0
 
-        assert world.do(AdoptDefaults()) is None
+        assert world.do(SetLevel(level=5)) is None
 
         outages_ms(world, PAUSE, [group, hurried])
         assert world.online_on(group) == "n1" != world.online_on(hurried)
@@ -173,7 +172,7 @@ def test_a_pause_lengthens_the_lease_for_a_slow_group_until_it_gets_the_measured
     with World(nodes=3, timing=auto_timing(500), newest=True, upgrading=True) as world:
         world.form()
         group = start_group(world, "slow", 3_000)
-        assert world.do(SetLevel(level=LEVEL_MAX, types=built_in_declarations())) is None
+        assert world.do(SetLevel(level=4, types=built_in_declarations())) is None
         if adopts:
             assert world.do(AdoptDefaults()) is None
         world.run_for(1_000)

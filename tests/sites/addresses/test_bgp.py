@@ -179,7 +179,9 @@ def test_a_router_without_bfd_is_reported(cluster, router):
 
 def test_a_second_group_shares_the_speaker(cluster, router):
     before = [birds(node) for node in cluster.lab.nodes]
-    cluster.command("group", "DNS", "/create", "/template:bgp", "address=192.0.2.53/32", "program=sleep 1000")
+    cluster.command(
+        "group", "DNS", "/create", "/template:bgp", "address=192.0.2.53/32", "program=sleep 1000", "user=root"
+    )
     cluster.command("group", "DNS", "/online:NODE1", "/wait:60")
 
     eventually(lambda: router.announcers("192.0.2.53") == [cluster.lab[1]], "NODE1 announces the second address")

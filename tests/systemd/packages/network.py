@@ -33,7 +33,9 @@ while True:
 """
 # Long enough that a busy test host does not cause failovers of its own.
 PROFILE = "/profile:wan"
-CREATE_GROUP = f"cluster group WEB /create /template:application address={ADDRESS}/24 program=/usr/local/bin/myserver"
+CREATE_GROUP = (
+    f"cluster group WEB /create /template:application user=root address={ADDRESS}/24 program=/usr/local/bin/myserver"
+)
 
 
 class Host(Machine):

@@ -90,3 +90,20 @@ def test_an_added_template_overrides_a_shipped_one(added):
     (added / "postgresql.toml").write_text(GOOD)
 
     assert "A program at an address." == templates.find("PostgreSQL").description
+
+
+@pytest.mark.parametrize(
+    ("name", "given"),
+    [
+        ("application", {"program": "serve"}),
+        ("container", {"image": "app", "disk": "/dev/sdb"}),
+        ("bgp", {"program": "serve"}),
+        ("checked-address", {"check": "command", "target": "/bin/true"}),
+    ],
+)
+def test_a_template_that_runs_a_program_needs_its_user(name, given):
+    values = {"address": "192.0.2.5/32", **given}
+
+    with pytest.raises(CommandFailed, match="user="):
+        templates.find(name).resources_for("G", values)
+    assert "nobody" in repr(templates.find(name).resources_for("G", {**values, "user": "nobody"}))

@@ -103,10 +103,3 @@ def test_a_group_that_cannot_fail_over_misses_any_recovery_time():
     assert findings(free) == {}
     assert "possible owner" in findings(pinned)["recovery-time-missed"].cause
     assert "quorum" in findings(last_majority)["recovery-time-missed"].cause
-
-
-def test_validation_offers_the_new_default_only_in_place_of_the_former_one():
-    app = resource("app", 50)
-
-    assert findings(cluster(app, failover_delay_s=0))["former-defaults"].next_action.command == "upgrade defaults"
-    assert findings(cluster(app, failover_delay_s=0, failover_delay_was_set=True)) == {}

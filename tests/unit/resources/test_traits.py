@@ -103,3 +103,12 @@ def test_a_package_that_states_its_api_version_is_not_registered_without_its_tra
 )
 def test_a_wrong_trait_is_refused(traits, problem):
     assert problem in declaration_problem(replace(STORE, private=(PropertyInfo(name="X", **traits),)))
+
+
+def test_the_default_of_a_new_property_is_registered_with_its_level():
+    declared = replace(STORE, private=(*STORE.private, PropertyInfo(name="Later", kind="D", default=7, level=5)))
+    world = cluster_at(4).do(RegisterType(declaration=for_level(declared, 4)))
+    assert world.config.types[STORE.name.casefold()].declaration.property_named("Later").default is None
+
+    world.do(SetLevel(level=5)).do(RegisterType(declaration=for_level(declared, 5)))
+    assert world.config.types[STORE.name.casefold()].declaration == declared

@@ -35,16 +35,16 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.user_input.program_hooks import PREPARATION_KIND
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL, SECRET_ENVIRONMENT
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort
-from clussvc.resource_manager.hooks.views import NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations, forget_pulls
-from clussvc.resources.types.base import Finished, Resource, values_of
+from clussvc.resources.types.base import Finished, Resource
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.container import files as container_files
 from clussvc.resources.types.container import options as container_options
@@ -137,18 +137,7 @@ class Container(ServerType):
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """Check the syntax, and that no option is ineffective or conflicts with the cluster."""
-        return cls._errors(values) or container_options.ineffective(str(values["Options"]))
-
-    def check_again(self) -> None:
-        """Validate the properties, but accept ineffective options. ``start`` only warns about them, so that a failover
-        succeeds.
-        """
-        if problems := check_private(self.info, values_of(self.resource)) or self._errors(self.values):
-            raise ClusterError("bad-property", "; ".join(problems))
-
-    @staticmethod
-    def _errors(values: Values) -> list[str]:
+        """Check the syntax, and that no option conflicts with the cluster."""
         problems = check_single_line(values, "Image")
         for name in ("CommandLine", "HealthCommand", "Options"):
             try:
@@ -166,6 +155,18 @@ class Container(ServerType):
         if values.get("Group") and not values.get("User"):
             problems.append("Group needs User too")
         return problems + (list(settings.problems_in(values)) or list(container_files.problems_in(values)))
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterator[Verdict]:
+        """Refuse options that have no effect, and dropping the options that confine the container."""
+        options = change.new.text("Options")
+        with contextlib.suppress(ValueError):  # ``check`` reports a quotation mark that is not closed.
+            for problem in container_options.ineffective(options):
+                yield Verdict.refusal("Options", problem)
+        confining = container_options.confining(str(change.old_stored.get("Options", "")))
+        if confining and not options:
+            reason = f"without {', '.join(confining)}, the container would have more privileges"
+            yield Verdict.refusal("Options", f"{reason}; to allow that, give other options, such as --privileged=false")
 
     @classmethod
     def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
@@ -240,7 +241,7 @@ class Container(ServerType):
     def start(self) -> None:
         """Create the container and start it in separate steps, so that the undo record precedes each mount."""
         if ineffective := container_options.ineffective(self.text("Options")):
-            self.resource.raise_warning("options", "; ".join(ineffective))
+            self.resource.raise_warning("options", f"Options: {'; '.join(ineffective)}")
         volumes = self._volumes()
         self._empty: list[Path] = []
         self._created: set[Path] = set()

@@ -15,6 +15,12 @@ _LIMITS: Final = re.compile(
     r"|--oom-kill-disable)(=.*)?|-[diqt]*[mc].*",
     re.DOTALL,
 )
+_CONFINING: Final = re.compile(r"(?:^|\s)((?:--cap-drop|--security-opt|--read-only|--userns|--[ug]idmap)(?:=\S+)?)")
+
+
+def confining(options: str) -> list[str]:
+    """Return the options that may take privileges away from the container."""
+    return _CONFINING.findall(options)
 
 
 def conflicting(options: str) -> list[str]:
@@ -28,12 +34,12 @@ def ineffective(options: str) -> list[str]:
     for token in shlex.split(options):
         if _PORTS.fullmatch(token) and not _RESERVED_OPTIONS.match(token):
             found.append(
-                f"Options: {token} has no effect, because the container uses the network of its node. Remove it, and"
+                f"{token} has no effect, because the container uses the network of its node. Remove it, and"
                 " let the program listen at $CLUSSVC_ADDRESS"
             )
         elif _LIMITS.fullmatch(token):
             found.append(
-                f"Options: {token} has no effect, because the container has no control group of its own. Remove it, and"
+                f"{token} has no effect, because the container has no control group of its own. Remove it, and"
                 " set MemoryLimit or CpuLimit, or run the container from a systemd unit as a Generic Service"
             )
     return found

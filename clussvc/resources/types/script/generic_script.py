@@ -48,7 +48,13 @@ from clussvc.resources.sdk.validation import TRIAL_ID, as_problems
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Properties, Resource, text_property
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
-from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
+from clussvc.resources.types.script.lint import (
+    always_true_checks,
+    checks_nothing,
+    fatal_mistakes,
+    find_mistakes,
+    returns_exit_status,
+)
 from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script, script_exposure
 from clussvc.resources.types.script.ready_scripts import script_needs
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
@@ -211,7 +217,6 @@ class GenericScript(ReplicaType):
         self._path = ""
         self._has_reported_dead = False
         self._unconfirmed_alive = 0
-        self._warned_checks: set[str] = set()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -256,6 +261,9 @@ class GenericScript(ReplicaType):
             return ()
         if misspelt := _misspelt(script, values, trial.changed):
             return misspelt
+        is_chosen = "scriptfilepath" in map(str.casefold, trial.changed)
+        if is_chosen and (always_true := always_true_checks(script)):
+            return always_true
         functions = script.functions
         if trial.online and "reload" not in functions:
             trial.remark(Remark.CANNOT_RELOAD)
@@ -607,9 +615,7 @@ class GenericScript(ReplicaType):
             return bool(result)
         if not shows_health(result):
             raise ClusterError("script-said-no", f"{name} of the script returned {reason}")
-        if name not in self._warned_checks:
-            self._warned_checks.add(name)
-            self.resource.log_warning(f"{name} of the script returns {reason}. This result counts as alive")
+        self.resource.raise_warning(f"result:{name}", f"{name} of the script returned {reason}")
         return True
 
     def _call(self, name: str, *more: object) -> object:

@@ -14,6 +14,7 @@ import functools
 import inspect
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from pathlib import PurePath
 from types import CodeType
 from typing import Any, Final
 
@@ -25,6 +26,10 @@ _PARAMETERS: Final = {**dict.fromkeys(BASIC_ENTRY_POINTS, ("resource",)), **OPTI
 _SYNONYMS: Final = {"start": "online", "stop": "offline", "kill": "terminate"}
 _PAIRS: Final = (("promote", "demote"), ("observe_replicas", "set_commit_rule"))
 _STATUS_CALLS: Final = ("os.system", "subprocess.call", "subprocess.check_call")
+_OBJECT_CALLS: Final = (
+    *("Path", "pathlib.Path", "resource.path_on_disk", "resource.folder_on_disk", "resource.runtime_folder"),
+    *("resource.run", "resource.start_process", "subprocess.run", "subprocess.Popen"),
+)
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -74,6 +79,41 @@ def returns_exit_status(script: Script, name: str) -> bool:
         or (isinstance(value, ast.Call) and ast.unparse(value.func) in _STATUS_CALLS)
         for value in _returned(_definition(script, _parse(script.text), name))
     )
+
+
+def always_true_checks(script: Script) -> list[str]:
+    """Return a finding for each health check whose source shows that it returns an object instead of a truth value."""
+    tree = _parse(script.text)
+    definitions = filter(None, (_definition(script, tree, name) for name in HEALTH_CHECKS))
+    findings = [
+        f"{definition.name} of the script returns an object in line {value.lineno}, which is always true; return True"
+        " or False"
+        for definition in definitions
+        for value in _returned(definition)
+        if _is_object(script, value) and _is_own_return(definition, value)
+    ]
+    return list(dict.fromkeys(findings))
+
+
+def _is_object(script: Script, value: ast.expr) -> bool:
+    match value:
+        case ast.Tuple(elts=[_, *_]):
+            return True
+        case ast.Call():
+            return ast.unparse(value.func) in _OBJECT_CALLS
+        case ast.Name():
+            return isinstance(script.names.get(value.id), PurePath)
+        case ast.BinOp(op=ast.Div()):
+            return _is_object(script, value.left)
+        case ast.IfExp():
+            return _is_object(script, value.body) or _is_object(script, value.orelse)
+    return False
+
+
+def _is_own_return(definition: _Function, value: ast.expr) -> bool:
+    """Return whether the function itself returns the value, and not a helper that is defined in it."""
+    helpers = (function for function in _functions(definition) if function is not definition)
+    return not any(value in _returned(helper) for helper in helpers)
 
 
 def imported_modules(script: Script) -> set[str]:

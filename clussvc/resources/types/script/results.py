@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import subprocess
 from dataclasses import dataclass
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from typing import Final
 
 _NEGATIVE_TEXTS: Final = frozenset({"false", "no", "none"})
@@ -28,9 +28,11 @@ class RunResult:
 
 
 def shows_health(result: object) -> bool:
-    """Return whether a ``misleading`` result counts as alive, because nothing in it indicates a failure."""
+    """Return whether the object behind a ``misleading`` result shows a working service."""
     match result:
-        case PurePath() | RunResult(status=0) | subprocess.CompletedProcess(returncode=0):
+        case PurePath():
+            return _exists(result)
+        case RunResult(status=0) | subprocess.CompletedProcess(returncode=0):
             return True
         case subprocess.Popen():
             return result.poll() is None
@@ -38,6 +40,10 @@ def shows_health(result: object) -> bool:
             # A tuple is a verdict with details, whereas a list holds the verdicts of several checks.
             return isinstance(result, tuple) or all(each is not False for each in rest)
     return hasattr(result, "describe_end") and getattr(result, "ended", 0) is None
+
+
+def _exists(path: PurePath) -> bool:
+    return (path if isinstance(path, Path) else Path(path)).exists()  # unguarded: it is the script's own path
 
 
 def misleading(result: object) -> str:

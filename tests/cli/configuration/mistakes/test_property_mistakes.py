@@ -47,7 +47,7 @@ REFUSED = [
     (("group", "Cluster Group", "/priv", "FailoverThreshold=3"), "common property FailoverThreshold"),
     ((*APP, "/priv", "CommandLine=server --name 'x"), "cannot be split"),
     ((*APP, "/priv", "CommandLine=server >/var/log/x 2>&1"), "no shell is run"),
-    ((*APP, "/priv", "CommandLine=PORT=80 server"), "put env in front"),
+    ((*APP, "/priv", "CommandLine=PORT=80 server"), "no shell is run"),
     ((*APP[:-1], "/type:Scheduled Task", "/priv", "CommandLine=dump | gzip"), "no shell is run"),
     ((*APP[:-1], "/type:Generic Service", "/priv", "ServiceName=x", "StartupParameters=it's"), "cannot be split"),
 ]

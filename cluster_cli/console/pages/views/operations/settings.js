@@ -153,13 +153,9 @@ async function releasesCard() {
       "Turns on the features of this release. Nodes of earlier releases can no longer join, and this cannot be undone.",
     danger: true,
   });
-  const adopt = action("Adopt new defaults", command("upgrade defaults"), {
-    role: "administrator",
-    intro: "Gives the groups from before an upgrade the defaults of new ones. Nothing restarts.",
-  });
   const line = ({ name, runs, installed }) => [name, runs || "Unknown", installed || "Unknown"];
   return cardWith(
-    { title: "Release", actions: version.level < version.level_max ? raise : adopt },
+    { title: "Release", actions: version.level < version.level_max ? raise : null },
     facts([["Functional level", `${version.level} of ${version.level_max}`]]),
     table(["Node", "Running", "Installed"], nodes.map(line)),
     steps.length > 0 &&

@@ -115,12 +115,6 @@ def test_invalid_properties_are_refused():
     assert "NAME=VALUE" in refusal("Container", Image="a", Environment=("A",))
 
 
-@pytest.mark.parametrize("option", ["--memory=64m", "--cpus 0.5", "-m64m", "--pids-limit=9", "-p8080:80", "-dP"])
-def test_options_without_an_effect_are_refused(option):
-    assert "has no effect" in refusal("Container", Image="a", Options=f"--read-only {option}")
-    assert refusal("Container", Image="a", Options="--mount=type=tmpfs,dst=/m --privileged --cap-add=KILL -it") == ""
-
-
 @pytest.fixture(scope="module")
 def database(machine, tmp_path_factory):
     """Provide an image with two volumes, and a directory that belongs to the user of its server."""

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import ResourceLogged, TakeOffline
+from clussvc.model.monitor_messages import TakeOffline, WarningChanged
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.script.generic_script import GenericScript
-from clussvc.resources.types.script.lint import find_mistakes
+from clussvc.resources.types.script.lint import always_true_checks, find_mistakes
 from clussvc.resources.types.script.loader import load_script
 from clussvc.service.resource_types import resource_tester
 from tests.adapters.resources.conftest import spec, wait_until
@@ -90,6 +91,7 @@ def test_a_result_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
         "subprocess.run(['false'])": "returncode == 0",
         "subprocess.call(['false'])": "the exit status 1",
         "Path('/none').exists": "add the parentheses",
+        "Path('/none')": "path.exists()",
         "[True, False]": "a list",
         "(process := subprocess.Popen(['true']), process.wait())[0]": "process.poll() is None",
         "resource.run(['true']).status": "the exit status 0",
@@ -143,7 +145,7 @@ def test_the_resource_test_finds_what_a_cluster_would_overlook(tmp_path, monkeyp
         ("{'pid': 4711}", False),
     ],
 )
-def test_an_object_that_stands_for_health_passes_with_at_most_one_warning(driver, tmp_path, answer, warns):
+def test_a_running_script_is_judged_by_the_object_that_it_returns(driver, tmp_path, answer, warns):
     calls = tmp_path / "calls"
     text = f"""import re, subprocess
 def is_alive(resource):
@@ -158,15 +160,27 @@ def is_alive(resource):
     driver.send(TakeOffline(resource=resource.resource, epoch=1))
     assert ResourceState.OFFLINE is driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).state
 
-    logged = [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
-    assert int(warns) == sum("counts as alive" in line for line in logged)
+    raised = [report for report in driver.reports if isinstance(report, WarningChanged) and report.text]
+    assert int(warns) == len(raised)
 
 
-def test_the_resource_test_accepts_a_path_only_if_the_check_can_fail(tmp_path, monkeypatch):
+def test_the_resource_test_refuses_a_path(tmp_path, monkeypatch):
     monkeypatch.setattr(resource_tester, "POLLS_S", 0.1)
-    checks = "is_alive = looks_alive = lambda resource: state"
-    outcome = tried(tmp_path, f"{STATE}{checks} if state.exists() else None")
-    assert outcome.good, troubles(outcome)
-    assert "is_alive of the script returns a path" in "; ".join(outcome.said)
+    outcome = tried(tmp_path, f"{STATE}is_alive = looks_alive = lambda resource: state if state.exists() else False")
+    assert "is_alive of the script returned a path" in "; ".join(troubles(outcome).values())
 
-    assert "although everything was stopped" in "; ".join(troubles(tried(tmp_path, STATE + checks)).values())
+
+@pytest.mark.parametrize("answer", ["state", "state / 'x'", "Path('/x') if 1 else None", "resource.run(['x'])", "1, 2"])
+def test_a_new_script_whose_check_returns_an_object_is_refused(tmp_path, answer):
+    given = values(tmp_path, f"{STATE}def is_alive(resource): return {answer}")
+
+    def problems(*changed):
+        return GenericScript.check_config(given, SimpleNamespace(changed=changed, online=False))
+
+    assert "always true" in "".join(problems("ScriptFilepath"))
+    assert not problems("Port")
+
+
+def test_a_helper_in_a_check_may_return_an_object(tmp_path):
+    text = f"{STATE}def is_alive(resource):\n    def file(): return state\n    return file().exists()"
+    assert always_true_checks(load_script(values(tmp_path, text)["ScriptFilepath"])) == []
