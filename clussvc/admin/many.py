@@ -80,8 +80,8 @@ class DryRun:
         self._config = replace(access.config(), recent={})
         self.restoring = restoring
         """True if the changes restore an earlier configuration. Validation errors in their values then become notes."""
-        self.reverting = False
-        """True if the changes take back a deployment that has failed. They return to what ran, so nothing is gained."""
+        self.keeps_users = True
+        """Whether a change that takes a program's user away is refused."""
         self.rolling_back = False
         """True if the changes return to a revision. The cluster has accepted its values, so they are not new input."""
         self.updates: list[Update] = []
@@ -221,7 +221,7 @@ def prepare(
 
 def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry_run: DryRun) -> Report | None:
     """Judge the configuration that a batch produces. A restore is refused only for the quorum disk and users."""
-    if not dry_run.reverting and (lost_user := lost_user_refusal(before, after)):
+    if dry_run.keeps_users and (lost_user := lost_user_refusal(before, after)):
         return lost_user
     conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
     violation = violation_refusal(access, before, after)

@@ -611,7 +611,7 @@ def test_a_file_removes_only_the_parameters_that_the_previous_file_had_set():
     def private():
         return set(world.access.config().resource_named("App").private)
 
-    values = {"CommandLine": "/v1", "User": "app", "Group": "app", "SecretEnvironment": ["KEY=abcdefgh"]}
+    values = {"CommandLine": "/v1", "StopSignal": "SIGINT", "Group": "app", "SecretEnvironment": ["KEY=abcdefgh"]}
     values |= {"ConfigFiles": {"/etc/app.conf": "a = 1"}, "Environment": {"A": "1"}}
     world = Deployed(single(App={"Type": "Generic Application", "Parameters": values}))
     world.send(api.resource.set_private("App", [assigned("Group", "other"), assigned("OpenFilesLimit", "99")], []))
@@ -623,7 +623,7 @@ def test_a_file_removes_only_the_parameters_that_the_previous_file_had_set():
         assert world.run(start)["status"] == "succeeded"
         assert private() == {"CommandLine", "Group", "OpenFilesLimit", "SecretEnvironment"}
         world.run(api.deployment.roll_back("WEB"))
-        assert "User" in private()
+        assert "StopSignal" in private()
 
 
 def test_a_second_load_balancer_on_the_interface_is_refused():

@@ -96,4 +96,4 @@ def test_linux_style_commands_are_not_taken_over_by_the_grammar(accepted, typed)
     newly_accepted = [line for words, line in typed.items() if words not in accepted_then and meaning_now(words)]
     taken_over = [line for line in newly_accepted if linux_style_parameters(line) is not None]
 
-    assert [line for line in taken_over if not has_slash_option(line)] == []
+    assert [line for line in taken_over if not has_slash_option(line) and line[0] not in FORMER_CLUSTER_NAMES] == []

@@ -62,6 +62,7 @@ class Phases:
     def __init__(self, handler: Handler, source: Source, plans: Sequence[GroupPlan]) -> None:
         self._handler, self._source, self._plans = handler, source, plans
         self._before = handler.access.config()
+        self._keeps_users = not source.revert  # A revert returns to what ran, so no program gains anything.
 
     def compare(self) -> Comparison:
         """Validate all changes, and plan the deployment."""
@@ -107,7 +108,8 @@ class Phases:
         return cast("Preflight", redactor.redact_nested(result))
 
     def outcome(self) -> Config:
-        """Return the configuration as the deployment would leave it."""
+        """Return the configuration as the deployment would leave it, for the check of a token's rights."""
+        self._keeps_users = False  # That check denies it, whereas the refusal would suggest User=root.
         with _as_refusal():
             target = self._target()
             return self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
@@ -186,7 +188,7 @@ class Phases:
         return rehearsal.outcome(self._before)
 
     def _prepare(self, dry_run: DryRun, changes: list[Change], identifier: str) -> None:
-        dry_run.reverting = self._source.revert
+        dry_run.keeps_users = self._keeps_users
         dry_run.rolling_back = bool(self._source.group)
         if changes:
             self._handler.prepare_batch(dry_run, changes, identifier)

@@ -59,7 +59,7 @@ def test_a_form_brings_variables_and_sources(server):
         (form({"document": FILE}, var="PATH"), "var=NAME=VALUE"),
         (form({"document": FILE}, dry_run=""), "true or false"),
         (form({"document": FILE}, dryrun="true"), "dryrun"),
-        (form({"document": FILE.replace("User", "Usr")}), "shop.yaml, line 9"),
+        (form({"document": FILE.replace("User", "Usr")}, var="RELEASE=1"), "shop.yaml, line 9"),
         (form({"document": "groups: {__class__: a}"}), "__class__"),
         (form({"document": "\udcff"}), "not UTF-8"),
         (form({"file": FILE}), "document=@FILE"),

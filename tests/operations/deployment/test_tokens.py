@@ -149,7 +149,7 @@ def test_a_bad_release_is_reverted_even_after_the_token_is_revoked(world):
         (changed("Box", Image="oci-archive:/srv/shop/image"), "another repository"),
         (changed("Box", Image="registry.example:5001/shop:1"), "another repository"),
         (changed("Box", Volumes=["/:/data"]), "Volumes"),
-        (changed("Box", Options=None), "Options"),
+        (changed("Box", Options="--init"), "Options"),
         (changed("Box", ConfigFiles={"/data/file": "a"}), "mount point"),
         (changed("Named", CommandLine="su"), "numeric User"),
         *((shop(New=app(User=user)), "runs as root") for user in (None, "root", "00", " root")),
@@ -314,7 +314,7 @@ def preview(world, start, role=Role.READ_ONLY):
     [
         api.deployment.apply(other("a-third-secret")),
         api.deployment.apply({"groups": {"OTHER": {"Resources": {"Ledger": app()}}}}),
-        api.deployment.apply(web("/v2")),
+        api.deployment.apply(web(more={"App": app(CommandLine="/v2")})),
         api.deployment.set_properties("Ledger", [], [assigned("CommandLine", "/v2")]),
         api.deployment.roll_back("OTHER"),
     ],
