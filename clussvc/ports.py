@@ -225,6 +225,9 @@ class ClusterAccess(Protocol):
         Raises ClusterError if the cluster's certificate authority did not issue it.
         """
 
+    def server_authority(self, service: str) -> str:
+        """Return the certificate authority (PEM) of the servers that are the instances of this resource."""
+
     def certificate_ends(self) -> Mapping[str, str]:
         """Return certificate expiry dates: of the ``authority``, and by name of this node and the nodes it
         has reached.

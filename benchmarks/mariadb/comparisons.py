@@ -116,14 +116,14 @@ def compare_rates(databases: dict[str, MariaDB], pairs: int) -> Iterator[Row]:
     """Yield the turns of two databases in pairs, for each number of clients."""
     for clients in CLIENTS:
         # These first turns warm the servers up, and size the others.
-        rates = [_turn(database, clients, FIRST_TURN_COMMITS) for database in databases.values()]
+        rates = [commit_rate(database, clients, FIRST_TURN_COMMITS) for database in databases.values()]
         commits = max(int(min(rates) * TURN_S) // clients, 1) * clients
         for pair in range(pairs):
             row: Row = {"clients": clients, "per_second": {}, "idle_cores": {}}
             for name in sorted(databases, reverse=bool(pair % 2)):
                 (idle,) = (database for other, database in databases.items() if other != name)
                 cpu_s, started_s = _cpu_s(idle.lab), time.monotonic()
-                row["per_second"][name] = _turn(databases[name], clients, commits)
+                row["per_second"][name] = commit_rate(databases[name], clients, commits)
                 row["idle_cores"][name] = (_cpu_s(idle.lab) - cpu_s) / (time.monotonic() - started_s)
             yield row | {"load": round(os.getloadavg()[0], 1)}
 
@@ -139,14 +139,14 @@ def _cpu_s(lab: Lab) -> float:
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def _turn(database: MariaDB, clients: int, commits: int) -> float:
+def commit_rate(database: MariaDB, clients: int, commits: int, *, client_tls: bool = False) -> float:
     """Return the commits per second of one run of mariadb-slap, once the replicas have applied them."""
     primary = database.primary
     before = int(sql.semi_sync(primary)["master_yes_tx"])
     words = (
         *("mariadb-slap", "--no-defaults", f"--host={database.address}", f"--create-schema={sql.DATABASE}"),
         *(f"--user={sql.USER}", f"--password={sql.PASSWORD}", "--no-drop", f"--query={INSERT}"),
-        *(f"--concurrency={clients}", f"--number-of-queries={commits}"),
+        *(f"--concurrency={clients}", f"--number-of-queries={commits}", "--ssl" if client_tls else "--skip-ssl"),
     )
     completed = subprocess.run(database.lab.enter_client(*words), capture_output=True, text=True, check=True)
     acknowledged = int(sql.semi_sync(primary)["master_yes_tx"]) - before

@@ -193,11 +193,11 @@ class Authority:
         now: datetime.datetime | None = None,
         hosts: Sequence[str] = (),
     ) -> bytes:
-        names = [x509.UniformResourceIdentifier(uri), *filter(None, map(_host_name, hosts))]
+        names = [x509.UniformResourceIdentifier(uri), *filter(None, map(host_name, hosts))]
         builder = (
             _builder(_name(common_name), self._certificate.subject, key, now)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-            .add_extension(_usage(signs_certificates=False), critical=True)
+            .add_extension(key_usage(signs_certificates=False), critical=True)
             .add_extension(
                 x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]),
                 critical=False,
@@ -305,7 +305,7 @@ def _authority_certificate(
     return (
         _builder(name, name, key)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(_usage(signs_certificates=True), critical=True)
+        .add_extension(key_usage(signs_certificates=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(by.public_key()), critical=False)
         .sign(by, hashes.SHA256())
@@ -326,7 +326,7 @@ def _builder(
     )
 
 
-def _host_name(host: str) -> x509.GeneralName | None:
+def host_name(host: str) -> x509.GeneralName | None:
     """Convert an IP address or DNS name. Return None for other text, which a node name can be."""
     try:
         return x509.IPAddress(ipaddress.ip_address(host.partition("%")[0]))
@@ -334,7 +334,8 @@ def _host_name(host: str) -> x509.GeneralName | None:
         return x509.DNSName(host) if re.fullmatch(r"[\w-]{1,63}(\.[\w-]{1,63})*", host, re.ASCII) else None
 
 
-def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
+def key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
+    """Return the key usage of an authority, or else that of a TLS endpoint."""
     return x509.KeyUsage(
         digital_signature=not signs_certificates,
         content_commitment=False,

@@ -10,7 +10,8 @@ from typing import Final
 
 from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.model.config import Config, Group, Resource
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.index import index_of
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
@@ -34,6 +35,20 @@ def replicas_used_by(config: Config, resource: Resource) -> list[Resource]:
             if has_directory and type_of(config, each).property_named(_DIRECTORY) and not is_reader(config, each):
                 return resource_instances(config, each)
     return []
+
+
+def readers_of(config: Config, replicated: ResourceId) -> list[Resource]:
+    """Return the readers of the replicas that are the instances of this resource."""
+    examples = index_of(config.resources).types
+    types = {name for name, example in examples.items() if is_reader(config, config.resources[example])}
+    if not types:
+        return []
+    readers = (resource for resource in config.resources.values() if resource.type in types)
+    return [
+        reader
+        for reader in readers
+        if any(replica.instance_of == replicated for replica in replicas_used_by(config, reader))
+    ]
 
 
 def reads_delayed_replica(config: Config, resource: Resource, node: NodeId) -> bool:

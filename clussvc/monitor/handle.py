@@ -52,6 +52,7 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import NOT_FINISHED, WAITING_FOR
 from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
+from clussvc.model.resources.server_tls import ServerIdentity, identity_in
 from clussvc.model.states import StateChangeReason
 from clussvc.monitor.calls.health import ServerHealth
 from clussvc.monitor.calls.safe_points import without_abort
@@ -66,6 +67,7 @@ from clussvc.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
 from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
 from clussvc.monitor.wait import poll_until_true
+from clussvc.replication.sdk.certificates import ServerCertificate
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.sdk.output_tail import with_output
 from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
@@ -81,6 +83,8 @@ STOP_STEP_MS_MIN: Final = 1_000
 """What ``stop_left_ms`` grants the last steps of a stop whose time is used up."""
 KILL_MARGIN_MS: Final = 10_000
 """Time beyond the pending timeout in which a type that uses ``stop_left_ms`` kills its service and cleans up."""
+HOSTS_MAX: Final = 100
+"""A replica's certificate keeps former names and addresses only up to this total."""
 
 T = TypeVar("T")
 
@@ -132,6 +136,9 @@ class HandleSink(Protocol):
 
     def local_copy(self, name: str) -> LocalCopy:
         """See ``Resource.local_copy``."""
+
+    def server_certificate(self, identity: ServerIdentity) -> ServerCertificate | None:
+        """See ``Resource.server_certificate``. Reads the node's keys."""
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
         """Call ``handler`` when ``fd`` is readable. None removes the watch, and blocks until the main loop
@@ -201,6 +208,7 @@ class ResourceHandle:
         self._notices = NoticeLimiter(self.id, sink.noticed, self._log)
         self.server_health = ServerHealth(self, lambda: (process.pid for process in living(self._tree())))
         self.properties = self._bag(spec)
+        self.server_identity: ServerIdentity | None = None
         self.apply_live_settings(spec)
 
     # --- Used by the monitor ------------------------------------------------------------------------------------------
@@ -311,12 +319,21 @@ class ResourceHandle:
         self.mirror = spec.mirror
         self.excluded_nodes = dict(spec.excluded_nodes)
         self.primary_address = spec.primary_address
+        self._update_identity(spec)
         # A provider that keeps running still has the values with which it started.
         known = {each.name: each for each in self._current_providers}
         self._current_providers = tuple(known.get(each.name, each) for each in spec.providers)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
         self._send_disk_protection(spec.level)
+
+    def _update_identity(self, spec: ResourceSpec) -> None:
+        """Keep the former hosts during a run, because a changed address serves clients until it is restarted."""
+        identity, former = identity_in(spec.providers), self.server_identity
+        if identity is not None and former is not None and self.in_run:
+            hosts = tuple(dict.fromkeys((*identity.hosts, *former.hosts)))
+            identity = replace(identity, hosts=hosts[: max(HOSTS_MAX, len(identity.hosts))])
+        self.server_identity = identity
 
     def changed_in(self, spec: ResourceSpec) -> tuple[str, ...]:
         """Return the names of the properties that were changed in the cluster, not by the resource, and not yet
@@ -436,6 +453,15 @@ class ResourceHandle:
     @property
     def peer_addresses(self) -> tuple[tuple[str, str], ...]:
         return self.spec.peer_addresses
+
+    @property
+    def peers_have_certificates(self) -> bool:
+        identity = self.server_identity
+        return identity is not None and identity.peers_have_certificates
+
+    def server_certificate(self) -> ServerCertificate | None:
+        identity = self.server_identity
+        return None if identity is None else self._sink.server_certificate(identity)
 
     @property
     def may_serve(self) -> bool:

@@ -73,6 +73,7 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
+from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.service_log.resource_logs import LineKind
 from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.active_calls import ActiveCalls
@@ -104,6 +105,7 @@ from clussvc.monitor.service_link import BATCH_MS, ServiceLink
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.resumer import Resumer
 from clussvc.monitor.sync_set_client import SyncSetClient
+from clussvc.replication.sdk.certificates import ServerCertificate
 from clussvc.resources.types.base import Copies
 
 FINAL_CHECK_MS: Final = 50
@@ -133,11 +135,13 @@ class ResourceMonitor(HandleSink):
         starts_at_once: int = STARTS_AT_ONCE,
         self_fence: SelfFenceTimer | None = None,
         keys: Callable[[], Sequence[bytes]] = lambda: [b""],
+        issue_certificate: Callable[[ServerIdentity], ServerCertificate] | None = None,
     ) -> None:
         """``starts_at_once`` limits concurrent starts (:mod:`clussvc.monitor.calls.throttle`). ``self_fence``
         is armed for every terminate-all that has a deadline. ``keys`` encrypt secret checkpoints.
         """
         self._run_dir = run_directory
+        self._issue_certificate = issue_certificate
         self._catalogue = catalogue
         self._self_fence = self_fence
         self._loop = MainLoop()
@@ -516,6 +520,9 @@ class ResourceMonitor(HandleSink):
     ) -> None:
         report = ReplicaStatusReported(resource=resource, standings=statuses, position=position, term=term)
         self._loop.post(lambda: self._link.report(report))
+
+    def server_certificate(self, identity: ServerIdentity) -> ServerCertificate | None:
+        return None if self._issue_certificate is None else self._issue_certificate(identity)
 
     def local_copy(self, name: str) -> RunningReplica:
         for slot in list(self._states.slots.values()):

@@ -19,10 +19,17 @@ class ReplicaHandler(PackageHandler):
 
     @answers(requests.describe)
     def describe(self, group: str) -> requests.ReplicaParts:
+        return parts_of(self.config, self._service(group))
+
+    @answers(requests.authority)
+    def authority(self, group: str) -> str:
+        return self.access.server_authority(self._service(group).replica.id)
+
+    def _service(self, group: str) -> Replication:
         config, named = self.config, self.group(group)
         for service in replications(config):
             if service.has(named) and has_modes(config, service.primary):
-                return parts_of(config, service)
+                return service
         template = "The group {group!r} has no replicated service. Name the group of a primary or of its replicas."
         raise Refused(bad_argument(template, group=named.name))
 
@@ -55,6 +62,7 @@ def parts_of(config: Config, service: Replication) -> requests.ReplicaParts:
                 "lag_bytes": replica.replay_lag_bytes or replica.lag_bytes,
                 "lag_ms": replica.replay_lag_ms or replica.lag_ms,
                 "status": replica.status,
+                "tls": replica.tls,
             }
             for replica in service.replicas
         ],

@@ -24,6 +24,8 @@ class ReplicaNode(TypedDict):
     lag_bytes: NotRequired[int | None]
     lag_ms: NotRequired[int | None]
     status: NotRequired[str]
+    tls: NotRequired[str]
+    """How it protects its connection to the primary: verified, unverified, optional, off or unknown."""
 
 
 class ReplicaParts(TypedDict):
@@ -45,6 +47,11 @@ class ReplicaParts(TypedDict):
 @OBJECT.query()
 def describe(group: str) -> ReplicaParts:
     """Return the groups, resources and nodes of the service whose primary or replicas are in this group."""
+
+
+@OBJECT.query()
+def authority(group: str) -> str:
+    """Return the CA certificate (PEM) with which clients verify the servers of the service."""
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild")

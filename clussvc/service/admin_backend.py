@@ -40,6 +40,7 @@ from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_rotation import KeyManager
+from clussvc.service.pki.server_certificates import trusted_authorities
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.queries.figures import FigureCollector
@@ -157,6 +158,9 @@ class AdminBackend:
     def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
         with self._parts.keys.locked() as ring:
             return self._parts.issuer.renew(certificate, ring)
+
+    def server_authority(self, service: str) -> str:
+        return trusted_authorities(self._parts.keys.read(), service)
 
     def certificate_ends(self) -> Mapping[str, str]:
         config, own = self.config(), self._parts.certificates.expiry_dates()

@@ -18,6 +18,7 @@ import socket
 import sys
 import traceback
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 if __name__ == "__main__":
@@ -26,6 +27,7 @@ if __name__ == "__main__":
 
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
 from clussvc.linux.process.own_sources import pin_sources
+from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.monitor.calls.workers import STARTS_AT_ONCE
 from clussvc.monitor.failsafe.dirty_marker import mark_clean
 from clussvc.monitor.failsafe.fence_record import FenceRecorder
@@ -33,6 +35,7 @@ from clussvc.monitor.failsafe.last_will import ParentService, send_will
 from clussvc.monitor.failsafe.lease_shm import SharedLease
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
 from clussvc.monitor.runner import ResourceMonitor
+from clussvc.replication.sdk.certificates import ServerCertificate
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.service.priority import reset_priority
 
@@ -101,6 +104,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             starts_at_once=options.parallel_starts,
             self_fence=_make_self_fence(methods, options.release_budget, shared_lease, run_directory),
             keys=lambda: _secrets(options.key_file) if options.key_file is not None else [b""],
+            issue_certificate=None if options.key_file is None else partial(_certificate, options.key_file.parent),
         )
         monitor.redirect_script_output()
         try:
@@ -123,6 +127,13 @@ def _secrets(in_use: Path) -> list[bytes]:
     from clussvc.comms.key_ring import all_secrets  # A large import that few monitors need.
 
     return all_secrets(in_use)
+
+
+def _certificate(keys: Path, identity: ServerIdentity) -> ServerCertificate:
+    from clussvc.comms.key_ring import KeyRing
+    from clussvc.service.pki.server_certificates import server_certificate
+
+    return server_certificate(KeyRing.read(keys, ""), identity)
 
 
 def _make_self_fence(

@@ -80,3 +80,13 @@ def _describe(node: Data) -> str:
     ordinary = "standby" if node["in_sync"] is None else "out of sync"
     text = "in sync" if node["in_sync"] else " and ".join(node["notes"]) or ordinary
     return text + (f" ({', '.join(details)})" if details else "")
+
+
+def tls(states: Mapping[str, str | None]) -> str:
+    """Describe the TLS of the replication from its state on each node. The text is empty if none is known."""
+    nodes_in: dict[str, list[str]] = {}
+    for node, state_of_node in states.items():
+        nodes_in.setdefault(state_of_node or "unknown", []).append(node)
+    if len(nodes_in) > 1:
+        return "; ".join(f"{name} on {', '.join(nodes)}" for name, nodes in nodes_in.items())
+    return "".join(nodes_in.keys() - {"unknown"})

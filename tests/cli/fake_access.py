@@ -387,6 +387,9 @@ class FakeAccess:
     def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
         return self.renewed(certificate)
 
+    def server_authority(self, service: str) -> str:
+        return f"authority of {service}\n"
+
     def certificate_ends(self) -> Mapping[str, str]:
         return {"authority": "2035-12-30", "NODE1": "2035-12-30"}
 

@@ -101,6 +101,7 @@ ARGUMENTS = {
     "Resource.metrics": ("Samba",),
     "PostgreSQL.describe": ("SQL",),
     "Replica.describe": ("SQL",),
+    "Replica.authority": ("SQL",),
     "PostgreSQL.start_job": ("SQL", "NODE1", "0" * 8, "backup.check", "{}"),
     "FileServer.start_job": ("Samba", "NODE1", "0" * 8, "check", "{}"),
     "FileServer.hold_password": ("NODE1", "0" * 8, ""),

@@ -10,14 +10,22 @@ from types import SimpleNamespace
 
 import pymysql
 
+from clussvc.comms.key_ring import KeyRing
+from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.resources.types.mariadb.integrity.baseline import BaselineWriter
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.replication.upstream import Source, Upstream
 from clussvc.resources.types.mariadb.server.accounts import STREAMER
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.process import Server
+from clussvc.service.pki.server_certificates import server_certificate
 from tests.mariadb.support import SMALL
 from tests.waiting import wait_until
+
+
+def certificate_of(service):
+    ring = KeyRing("", {"heartbeat.key": b"k" * 16, "other.key": b"", "former.key": b""})
+    return server_certificate(ring, ServerIdentity(service=service, hosts=("127.0.0.1",), peers_have_certificates=True))
 
 
 class Child:
@@ -44,6 +52,7 @@ class Machine:
 
     may_serve = True
     suspended = False
+    peers_have_certificates = True
 
     def __init__(self, folder):
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -56,6 +65,9 @@ class Machine:
         self.events = []
         self.raise_warning = self.warnings.__setitem__
         self.report_event = self.log_warning = self.events.append
+
+    def server_certificate(self):
+        return certificate_of("db")
 
     def clear_warning(self, key):
         self.warnings.pop(key, None)
@@ -90,7 +102,14 @@ class Machine:
     def follow(self, primary, *, acknowledge=False):
         self.server.layout = replace(self.layout, port=primary.layout.port)
         password = self.layout.password(STREAMER)
-        source = Source(address="127.0.0.1", term=1, user=STREAMER, password=password, acknowledge=acknowledge)
+        source = Source(
+            address="127.0.0.1",
+            term=1,
+            user=STREAMER,
+            password=password,
+            acknowledge=acknowledge,
+            tls=primary.server.tls,
+        )
         upstream = Upstream(self.server)
         upstream.follow(source, lambda: False)
         self.catch_up(primary)

@@ -140,7 +140,7 @@ def test_settings_are_checked_and_applied_live(database):
     for setting, complaint in [
         ("max_conections=5", "unknown variable"),
         ("sync_binlog=0", "could lose commits"),
-        ("require_secure_transport=ON", "set ssl_cert"),
+        ("require_secure_transport=ON,ssl=off", "turn ssl on"),
         ("innodb_page_size=8k", "must match the existing data"),
         ("tmpdir=/nope", "is no directory"),
         ("innodb_buffer_pool_size=900T", "exceeds the node's memory"),

@@ -19,7 +19,7 @@ from clussvc.resources.types.mariadb import jobs
 from clussvc.resources.types.mariadb.backup.client import BackupTool
 from clussvc.resources.types.mariadb.backup.log_retention import LogRetention
 from clussvc.resources.types.mariadb.replication import clone
-from clussvc.resources.types.mariadb.replication.channel import Channel
+from clussvc.resources.types.mariadb.replication.channel import Channel, Credentials
 from clussvc.resources.types.mariadb.server.process import create_database
 from clussvc.resources.types.mariadb.server.upgrade import upgrade_if_needed
 from tests.mariadb.servers import Machine
@@ -68,14 +68,16 @@ class Node(Machine):
         self.layout.primary_mark.touch()
 
     def clone(self, primary):
+        credentials = Credentials.of(self, "secret")
+
         def donate():
-            with contextlib.closing(Channel(listener.accept()[0], "secret", is_client=False)) as channel:
+            with contextlib.closing(Channel(listener.accept()[0], credentials, is_client=False)) as channel:
                 channel.receive()
                 clone.Donor(primary).serve(primary.server, channel)
 
         with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
             donation = pool.submit(donate)
-            with contextlib.closing(Channel.connect(*listener.getsockname(), "secret", 60)) as channel:
+            with contextlib.closing(Channel.connect(*listener.getsockname(), credentials, 60)) as channel:
                 clone.fetch(self, self.layout, channel, lambda text: None)
             donation.result()
         self.layout.incoming.rename(self.layout.data)

@@ -53,6 +53,7 @@ class DatabaseServer(TypedDict):
     clone_percent: int | None
     version: str | None
     notes: list[str]
+    tls: NotRequired[str]
 
 
 class DatabaseStatus(TypedDict):

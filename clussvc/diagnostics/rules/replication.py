@@ -31,6 +31,7 @@ from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.switchover import ReplicaReport
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
@@ -74,6 +75,8 @@ class Replica:
     replay_lag_bytes: int | None = None
     """How much the primary has written that the replica has not replayed; None unless it is known to stream."""
     replay_lag_ms: int | None = None
+    tls: str = ReplicationTls.UNKNOWN.value
+    """How it protects its connection to the primary."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -155,6 +158,7 @@ def _service(config: Config, primary: Resource, instances: list[Resource], figur
     replicas = (_replica(config, acting, config.nodes[key], owners.get(key), excluded.get(key, "")) for key in nodes)
     reports = running_reports(config, primary)
     replicas = (_with_backlog(replica, reports.get(replica.node.id)) for replica in replicas)
+    replicas = (_with_tls(replica, reports.get(replica.node.id)) for replica in replicas)
     return Replication(
         primary=primary,
         replica=base,
@@ -219,6 +223,10 @@ def _with_backlog(replica: Replica, report: ReplicaReport | None) -> Replica:
     lag_ms = max(replica.lag_ms or 0, report.backlog_ms)
     status = "; it ".join(filter(None, (replica.status, f"has yet to apply {report.backlog}")))
     return replace(replica, replay_lag_bytes=lag_bytes, replay_lag_ms=lag_ms, status=status)
+
+
+def _with_tls(replica: Replica, report: ReplicaReport | None) -> Replica:
+    return replace(replica, tls=report.tls) if report is not None and report.tls else replica
 
 
 def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:

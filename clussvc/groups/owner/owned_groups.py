@@ -40,6 +40,7 @@ from clussvc.groups.owner.write_through import with_dirsync
 from clussvc.groups.preparations import PreparationIndex
 from clussvc.groups.promotion import primary_address, replica_context
 from clussvc.groups.providers import providers_of, with_short_ttl
+from clussvc.groups.server_identity import server_identity
 from clussvc.groups.start_causes import StartCauses
 from clussvc.groups.switchover import awaits_demotion
 from clussvc.groups.takeover import awaits_test
@@ -59,7 +60,6 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.programs.task_runs import is_task
 from clussvc.model.resources.durability import Durability
-from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.programs import LIVENESS_CHECK
@@ -160,8 +160,8 @@ class OwnedGroups:
         """The consecutive failures of each resource on this node, across epochs."""
         self._eligible_nodes: frozenset[NodeId] = frozenset()
         """The nodes that accept groups, according to the newest configuration."""
-        self._replica_contexts: dict[ResourceId, tuple[int, Primary | None, str, MirrorView | None]] = {}
-        """For each local replica, the replica count, primary and its address that were last sent to it."""
+        self._replica_contexts: dict[ResourceId, tuple[object, ...]] = {}
+        """For each local replica, what it was last told of its replica set, its primary and its certificate."""
         self._modes: dict[ResourceId, tuple[dict[NodeId, str], Durability]] = {}
         """For each local primary, the excluded nodes that were last sent to it."""
         self._migrations: dict[ResourceId, LiveMigration] = {}
@@ -428,7 +428,8 @@ class OwnedGroups:
             for replica in replicas_of(config, leader):
                 if replica.group in instances:
                     address = primary_address(config, replica, self._node) if has_view else ""
-                    told = (*replica_context(config, replica), address, mirror_view(config, replica))
+                    identity = server_identity(config, replica, self._node)
+                    told = (*replica_context(config, replica), address, mirror_view(config, replica), identity)
                     self._replica_contexts[replica.id] = told
                     if told != before.get(replica.id):
                         self._respecified.append(replica.id)
@@ -780,6 +781,8 @@ class OwnedGroups:
         mounts |= foreign_mounts(config, resource)
         further_entries = secret_names_entry(secret_names) + mount_entries(mounts)
         further_entries += self._preparations.entries(config, resource, self._node)
+        if identity := server_identity(config, resource, self._node):
+            further_entries += (identity.entry(),)
         return ResourceSpec(
             resource=resource.id,
             name=resource.name,

@@ -66,6 +66,8 @@ class ReplicaReport:
     """What it has yet to apply. It is reported only while that is old, or while a promotion is delayed."""
     backlog_bytes: int = 0
     backlog_ms: int = 0
+    tls: str = ""
+    """A value of ``ReplicationTls``. It is empty if the replica gets no certificate, as in 0.5.0."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

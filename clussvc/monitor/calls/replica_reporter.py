@@ -15,6 +15,7 @@ from clussvc import masking
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import Primary
+from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.switchover import (
     POSITION_LENGTH_MAX,
     PROBLEM_LENGTH_MAX,
@@ -58,7 +59,7 @@ class ReplicaReporter:
         self._run_number = slot.handle.run_number
         self._query_lock, self._entry_lock = slot.query_lock, slot.entry_lock
         self._link = SwitchoverLink(instance.resource, ReplicaView)
-        self._report = ReplicaReport()
+        self._report = ReplicaReport(tls=self._tls(ReplicationTls.UNKNOWN))
         self._data_report = DataReport()
         self._takeover = TakeoverCheck(instance)
         self._check_due_ms = 0
@@ -75,7 +76,9 @@ class ReplicaReporter:
 
     def announce_start(self) -> None:
         """Withdraw the previous run's report, and wait until no replica follows this one, which may start empty."""
-        self._report = ReplicaReport(starting=self._start, restarted=True, unproven=self._unproven)
+        self._report = ReplicaReport(
+            starting=self._start, restarted=True, unproven=self._unproven, tls=self._report.tls
+        )
         with contextlib.suppress(ClusterError):
             if (view := self._link.view()) is not None:
                 self._report = replace(self._report, restarted=view.term > 0)
@@ -88,6 +91,7 @@ class ReplicaReporter:
         """Compare the started replica with the survivors, and start the thread."""
         has_positions = self._query(lambda: self._instance.replication_position() is not None, True)
         self._report = replace(self._report, starting="", has_positions=has_positions, unproven=self._unproven)
+        self._check_tls()
         with contextlib.suppress(ClusterError):
             if (view := self._link.view()) is None:
                 self._slot.is_unproven = False
@@ -103,6 +107,13 @@ class ReplicaReporter:
     @property
     def _unproven(self) -> str:
         return self._start if self._slot.is_unproven else ""
+
+    def _tls(self, state: ReplicationTls) -> str:
+        return "" if self._slot.handle.server_identity is None else state.value
+
+    def _check_tls(self) -> None:
+        state = self._query(lambda: ReplicationTls(self._instance.replication_tls()), ReplicationTls.UNKNOWN)
+        self._report = replace(self._report, tls=self._tls(state))
 
     @property
     def _runs(self) -> bool:
@@ -142,6 +153,7 @@ class ReplicaReporter:
                 is_comparing = view.final_position and self._report.reached_term != view.term
                 wait_ms = self._compare(view) if is_comparing else self._check_replication()
                 self._prove(view)
+                self._check_tls()
                 wait_ms = min(wait_ms, self._check_takeover(view), self._survey_data(view))
                 is_proving = slot.is_unproven and self._proof is not None
                 return min(wait_ms, PROOF_RETRY_MS) if is_proving or not is_told else wait_ms

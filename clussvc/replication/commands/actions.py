@@ -14,5 +14,6 @@ console_actions(
     Action("Change durability", "replica durability"),
     Action("Configure a replica", "replica configure-node", rare=True),
     Action("Show status", "replica status", without=["check"], rare=True),
+    Action("Show the CA certificate", "replica ca", rare=True),
     Action("Rebuild a replica", "replica rebuild", destructive=True),
 )

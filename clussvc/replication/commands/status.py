@@ -1,4 +1,4 @@
-"""``cluster replica status``: the role, synchronisation and lag of each replica, and the problems."""
+"""``cluster replica status`` and ``ca``: the role and lag of each replica, the problems, and the CA certificate."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.replication import requests
 from clussvc.replication.commands.replicas import Replicas
 from cluster_cli.commands.declaration import argument, flag, query
 from cluster_cli.commands.kinds import GROUP
@@ -34,6 +35,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("State", overview.state_of(own)),
         ("Address", own["addresses"]),
         ("Durability", durability or ("not managed by the cluster" if replicas.term else "no primary yet")),
+        ("TLS", databases.tls({node["name"]: node.get("tls") for node in replicas.nodes if node["role"]})),
         ("Restore test", restore_tests.describe(own)),
     ]
     if "backups" in own:
@@ -48,6 +50,14 @@ def status(session: Session, group: str, check: bool) -> Screen:
     if "restore_test" in own:
         data["restore_test"] = own["restore_test"]
     return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)
+
+
+@query("replica ca")
+@argument("group", GROUP)
+def authority(session: Session, group: str) -> Screen:
+    """Print the CA certificate with which clients verify the servers."""
+    certificate = session.call(requests.authority(group))
+    return Screen(text=certificate.rstrip("\n"), data={"certificate": certificate})
 
 
 def _row(node: Mapping[str, Any], has_sync_set: bool) -> list[str]:

@@ -51,6 +51,7 @@ from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
+from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.rules.takeover import Backlog
 from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict, Violation
@@ -284,6 +285,10 @@ class ResourceType(ABC):
         Status reports the problem, and a move to this node is refused.
         """
         return ""
+
+    def replication_tls(self) -> ReplicationTls:
+        """Return how this replica protects its connection to the primary, for status. Called every few seconds."""
+        return ReplicationTls.UNKNOWN
 
     def connection_problem(self) -> str | None:
         """Open a new connection to this replica by the path that a promotion uses, and return why that fails, or "".

@@ -12,6 +12,7 @@ from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.replication.rules.takeover import Backlog
+from clussvc.replication.sdk.certificates import ServerCertificate
 
 T = TypeVar("T")
 
@@ -186,6 +187,19 @@ class Resource(Protocol):
     @property
     def primary_address(self) -> str:
         """For a replica without LeaderAddress: the address of the primary's node; empty if there is none."""
+
+    @property
+    def peers_have_certificates(self) -> bool:
+        """For a replica: whether all replicas get a ``server_certificate``, so that it can insist on TLS.
+
+        It is False while one of them runs under release 0.5.0.
+        """
+
+    def server_certificate(self) -> ServerCertificate | None:
+        """For a replica: return its TLS certificate. Call it every few seconds, because it is renewed.
+
+        It names the node, and the addresses and network names of the primary's and the readers' groups.
+        """
 
     @property
     def excluded_nodes(self) -> Mapping[str, str]:

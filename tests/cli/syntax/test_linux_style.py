@@ -381,7 +381,7 @@ OF_DATABASES = (
 """tests/postgresql runs these commands with real databases."""
 OF_REPLICATED_SERVICES = (
     *(f"postgresql {line}" for line in OF_DATABASES),
-    *(f"replica {verb} WEB" for verb in ("status", "durability", "kept")),
+    *(f"replica {verb} WEB" for verb in ("status", "durability", "kept", "ca")),
     *("replica test-restore WEB --node NODE1", "replica setup-restore-tests WEB --schedule never"),
     *("replica configure-node WEB NODE1 --never-promoted", "replica rebuild WEB NODE1", "replica discard WEB label"),
     "mariadb adopt WEB --rollback",

@@ -61,9 +61,11 @@ _PUBLIC_MEMBERS = {
     "QuorumType": "arbitrate release",
     "Remark": "WARNING UNSAFE RELOADS CANNOT_RELOAD",
     "ReplicaConnection": "name confirmed replayed acknowledges",
+    "ReplicationTls": "VERIFIED UNVERIFIED OPTIONAL OFF UNKNOWN",
     "ResourceProblem": "code summary cause remedy failed resource whole_group stops_replication",
     "Role": "READ_ONLY OPERATOR ADMINISTRATOR",
     "Run": "state call sleep save change change_many progress set_result",
+    "ServerCertificate": "chain key authorities install server_context client_context is_valid_for",
     "Session": "call change whatif cluster paint",
     "Start": "",
     "StateChangeReason": "is_planned",
@@ -89,7 +91,8 @@ _RESOURCE_MEMBERS = {
         report_progress failed""",
     "Processes and waiting": """start_process run last_output stop_processes stop_left_ms report_kill wait_until
         watch_fd unwatch_fd""",
-    "For types only": "remember forget report_waiting limit_processes report_memory_kills tell_copies",
+    "For types only": "remember forget report_waiting limit_processes report_memory_kills tell_copies "
+    "server_certificate",
 }
 
 _SCRIPT_MEMBERS = """add_property remove_property property_exists address_of_group path_on_disk folder_on_disk

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar, Final
 
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
-from clussvc.plugin.replication import NODE_PROPERTIES, CommitRule, Observation, Primary, ReplicaType
+from clussvc.plugin.replication import NODE_PROPERTIES, CommitRule, Observation, Primary, ReplicationTls, ReplicaType
 from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types import (
     Capability,
@@ -142,7 +142,7 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
             yield Verdict.refusal(
                 "Folder", "a MariaDB Replica belongs in a parallel group; use the template mariadb-ha"
             )
-        for conflict in settings.conflicts(Layout.of(change.new.values)):
+        for conflict in settings.conflicts(Layout.of(change.new.values), has_certificate=change.new.cluster.level >= 5):
             yield Verdict.refusal("Settings", conflict)
         if change.old is None or not change.old.online or "Settings" not in change.changed:
             return
@@ -370,6 +370,11 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
         """Return why the replica does not replicate."""
         local = self._local
         return "it is being cloned from the primary" if local.is_cloning else local.follower.problem()
+
+    def replication_tls(self) -> ReplicationTls:
+        """Return what the primary's server allows."""
+        local = self._local
+        return ReplicationTls.UNKNOWN if local.is_restarting else local.follower.tls
 
     def connection_problem(self) -> str:
         """Log in through the socket's path."""

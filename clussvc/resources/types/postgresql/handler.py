@@ -10,7 +10,7 @@ from clussvc.api.requests import Plain
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
-from clussvc.groups.replica_users import is_reader, replicas_used_by
+from clussvc.groups.replica_users import readers_of
 from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
@@ -36,11 +36,7 @@ class PostgreSQLHandler(PackageHandler):
         config, (service, replica) = self.config, self._database(group)
         primary, parts = service.primary, parts_of(config, service)
         position = primary.history.position if primary.history else None
-        readers = [
-            config.groups[each.group]
-            for each in config.resources.values()
-            if is_reader(config, each) and any(one.instance_of == replica.id for one in replicas_used_by(config, each))
-        ]
+        readers = [config.groups[reader.group] for reader in readers_of(config, replica.id)]
         return {
             **parts,
             "reader_groups": [each.name for each in readers],

@@ -25,6 +25,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
@@ -49,7 +50,7 @@ from clussvc.resources.types.postgresql.config.checks import check_programs, che
 from clussvc.resources.types.postgresql.config.effects import remark_on_replica
 from clussvc.resources.types.postgresql.config.roles import RoleWorker
 from clussvc.resources.types.postgresql.config.settings import settings_problems
-from clussvc.resources.types.postgresql.config.tls import TlsWorker
+from clussvc.resources.types.postgresql.config.tls import TlsWorker, tls_state
 from clussvc.resources.types.postgresql.monitoring.commits import CommitWorker
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWorker
@@ -63,6 +64,7 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import (
     StandbyClusterWorker,
     conversion_problem,
     is_standby_cluster,
+    source_tls,
 )
 from clussvc.resources.types.postgresql.replication.takeover import connection_problem, measure_backlog
 from clussvc.resources.types.postgresql.replication.unused_database import is_unused
@@ -419,6 +421,12 @@ class PostgreSQLReplica(RestoreTestable):
         if origin_of(self._layout) is Origin.RESTORE and is_in_sync(self.resource):
             return True
         return self._follower.lineage().contains(parse_position(position))
+
+    def replication_tls(self) -> ReplicationTls:
+        """Return the state of the connections to the other nodes, or in a standby cluster to the source."""
+        if is_standby_cluster(self.resource.properties):
+            return source_tls(text_property(self.resource, "Source"))
+        return tls_state(self.resource)
 
     def connection_problem(self) -> str:
         """Log in through the socket's path. A replica that is being repaired is out of sync."""

@@ -92,6 +92,7 @@ def _node_row(config: Config, service: Replication, replica: Replica) -> Databas
         "clone_percent": figures.get("clone_percent"),
         "version": f"{version // 10_000}.{version % 10_000}" if version else None,
         "notes": [text for text, applies in notes.items() if applies],
+        "tls": replica.tls,
     }
 
 

@@ -58,7 +58,10 @@ class Server(ReplicaType):
     def start(self):
         self.up, self.acknowledges, self.data = True, False, self.data[: self.applied]
         self.slot = SimpleNamespace(
-            handle=SimpleNamespace(run_number=0), query_lock=None, entry_lock=None, is_primary=False
+            handle=SimpleNamespace(run_number=0, server_identity=None),
+            query_lock=None,
+            entry_lock=None,
+            is_primary=False,
         )
         self.reporter = ReplicaReporter(self.slot, self)
 

@@ -18,7 +18,7 @@ from clussvc.resources.types.mariadb.integrity.system_tables import restore_engi
 from clussvc.resources.types.mariadb.integrity.tables import TableScanner, describe_risks
 from clussvc.resources.types.mariadb.replication.pruning import delete_old_positions
 from clussvc.resources.types.mariadb.server import settings
-from clussvc.resources.types.mariadb.server.certificate import CertificateWatch
+from clussvc.resources.types.mariadb.server.certificate import CertificateWatch, install_certificate
 from clussvc.resources.types.mariadb.server.process import Server
 from clussvc.resources.types.mariadb.server.session import SqlError
 
@@ -69,7 +69,7 @@ class Inspector:
             self._check_commit: 2,
             self._check_tables: 5,
             self._check_settings: 5,
-            self._check_certificate: 5,
+            self._check_certificate: 2,
         }
         with contextlib.closing(self._session):
             for round_number in itertools.count():
@@ -134,6 +134,7 @@ class Inspector:
         update_warning(self._resource, "durability:emptied", text if converted else "")
 
     def _check_certificate(self) -> None:
+        install_certificate(self._resource, self._server.layout)
         update_warning(self._resource, "tls", self._certificate.check())
 
     def _check_settings(self) -> None:

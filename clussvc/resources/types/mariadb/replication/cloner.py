@@ -40,13 +40,13 @@ class Cloner:
         if time.monotonic() < self._retry_at_s:
             return False
         try:
-            ask_primary(layout, address)
+            ask_primary(self._resource, layout, address)
         except OSError as error:
             self._retry_at_s = time.monotonic() + 0.3
             on_wait(f"the primary at port {layout.peer_port} of {address} ({error})")
             return False
         try:
-            with contextlib.closing(connect(layout, address)) as channel:
+            with contextlib.closing(connect(self._resource, layout, address)) as channel:
                 clone.fetch(self._resource, layout, channel, lambda text: on_wait(f"a clone: {text}"))
         except (OSError, ClusterError) as error:
             if isinstance(error, ClusterError) and error.code == "busy":
@@ -60,7 +60,7 @@ class Cloner:
         """Replace the data of the stopped server with the clone. ``reason`` begins the label of the kept data."""
         if layout.data.exists() and any(layout.data.iterdir()):
             kept = former_data.keep(
-                layout, reason, _primary_history(layout, address), self._failed_over(layout, address)
+                layout, reason, _primary_history(self._resource, layout, address), self._failed_over(layout, address)
             )
             places = []
             if kept.transactions is not None:
@@ -79,7 +79,7 @@ class Cloner:
         """Return the noted history, unless a promotion may have been forced since."""
         failover, self._failover = self._failover, None
         with contextlib.suppress(OSError):
-            if failover is not None and ask_primary(layout, address).get("era") == failover[0]:
+            if failover is not None and ask_primary(self._resource, layout, address).get("era") == failover[0]:
                 return failover[1]
         return None
 
@@ -115,11 +115,11 @@ class Cloner:
         self._resource.raise_warning("clone", problem)
 
 
-def _primary_history(layout: Layout, address: str) -> History:
+def _primary_history(resource: Resource, layout: Layout, address: str) -> History:
     """Return the clone's history, and what the primary has added since, if it answers."""
     cloned = History.parse((layout.incoming / CLONED_HISTORY).read_text(encoding="ascii"))
     try:
-        current = History.parse(ask_primary(layout, address)["history"])
+        current = History.parse(ask_primary(resource, layout, address)["history"])
     except OSError:
         return cloned
     return current if current.contains(cloned) else cloned

@@ -8,11 +8,11 @@ import time
 from collections.abc import Callable
 from typing import Any, Final
 
-from clussvc.plugin.replication import Primary, is_in_sync
+from clussvc.plugin.replication import Primary, ReplicationTls, is_in_sync
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.system_tables import restore_engines
-from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel
+from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel, Credentials
 from clussvc.resources.types.mariadb.replication.pruning import ListPruner
 from clussvc.resources.types.mariadb.replication.upstream import NOT_CONNECTED, Source, Upstream
 from clussvc.resources.types.mariadb.server import events, settings
@@ -45,17 +45,17 @@ class PrimaryBusyError(OSError):
     """The primary's node has accepted a request, but has not answered in time."""
 
 
-def connect(layout: Layout, address: str, timeout_s: float = IDLE_TIMEOUT_S) -> Channel:
+def connect(resource: Resource, layout: Layout, address: str, timeout_s: float = IDLE_TIMEOUT_S) -> Channel:
     """Open a channel to the primary's node."""
-    channel = Channel.connect(address, layout.peer_port, layout.secret, CONNECT_TIMEOUT_S)
+    channel = Channel.connect(address, layout.peer_port, Credentials.of(resource, layout.secret), CONNECT_TIMEOUT_S)
     channel.set_timeout(timeout_s)
     return channel
 
 
-def ask_primary(layout: Layout, address: str) -> dict[str, Any]:
+def ask_primary(resource: Resource, layout: Layout, address: str) -> dict[str, Any]:
     """Return the ``history`` of the primary, and whether it was ``forced``. Raises OSError if it is not the primary."""
-    with contextlib.closing(connect(layout, address, REPORT_TIMEOUT_S)) as channel:
-        channel.send({"request": "history"})
+    with contextlib.closing(connect(resource, layout, address, REPORT_TIMEOUT_S)) as channel:
+        channel.send({"request": "history", "address": address})
         try:
             return channel.receive()
         except TimeoutError:
@@ -84,6 +84,9 @@ class Follower:
         self._acknowledges = False
         self._checked: tuple[Primary, History] | None = None
         """The primary whose history contained this server's, and what this server had written itself by then."""
+        self._primary_authority = ""
+        self._primary_tls = ReplicationTls.UNKNOWN
+        """The protection that the checked primary allows."""
         self._is_awaited = True
         self._stuck: tuple[History, float] | None = None
         """The position at which the SQL thread has failed, and since when."""
@@ -180,6 +183,8 @@ class Follower:
             is_checked = self._checked == (leader, own)
             if not is_checked:
                 self.upstream.hold()
+        if is_checked and self._primary_authority and self.upstream.has_tls_error():  # ssl_ca may have been replaced.
+            self._accept_offer(ask_primary(self._resource, self._server.layout, self._address(leader)))
         cause = OUTDATED if is_checked and self.upstream.lacks_binlogs() else ""
         if not is_checked and not self._is_ancestor_of(leader):
             cause = DIVERGED
@@ -236,7 +241,7 @@ class Follower:
         """Return whether the primary has everything that this server has. Data without a history are unrelated."""
         ends, layout = self.upstream.ends(), self._server.layout
         try:
-            answer = ask_primary(layout, self._address(leader))
+            answer = ask_primary(self._resource, layout, self._address(leader))
         except PrimaryBusyError:
             self._problem = f"the primary's server on {leader.node} does not answer; a lock may block it"
             raise
@@ -244,6 +249,7 @@ class Follower:
             self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
             raise
         self._crash_check.compare_lineage(answer.get("lineage"))
+        self._accept_offer(answer)
         theirs = History.parse(answer["history"])
         is_ancestor = bool(ends) and not layout.reset_mark.exists() and theirs.contains(ends)
         if not is_ancestor and not self._problem:
@@ -252,12 +258,35 @@ class Follower:
             layout.set_era(answer["era"])
         return is_ancestor
 
+    def _accept_offer(self, answer: dict[str, Any]) -> None:
+        """Note what the primary's running server allows. Under 0.5.0, it has no certificate but that of Settings."""
+        layout, authority = self._server.layout, answer.get("authority", "")
+        tls = ReplicationTls(answer.get("tls") or settings.tls_of(layout, has_certificate=False))
+        if tls is ReplicationTls.VERIFIED and not authority and self._resource.server_certificate() is None:
+            tls = ReplicationTls.UNVERIFIED
+        self._primary_tls, self._primary_authority = tls, authority
+
+    @property
+    def tls(self) -> ReplicationTls:
+        """The protection of the connection to the primary. On the primary, that which its replicas get."""
+        if self.is_primary:
+            return ReplicationTls(self._server.tls_offer(self._resource.primary_address)["tls"])
+        return self._primary_tls
+
     def _source(self, leader: Primary) -> Source:
         acknowledges = self._acknowledges
         user = acknowledger(self._resource.node_name) if acknowledges else STREAMER
         password = self._server.layout.password(user)
         address = self._address(leader)
-        return Source(address=address, term=leader.term, user=user, password=password, acknowledge=acknowledges)
+        return Source(
+            address=address,
+            term=leader.term,
+            user=user,
+            password=password,
+            acknowledge=acknowledges,
+            tls=self._primary_tls,
+            authority=self._primary_authority,
+        )
 
     def _guard(self) -> None:
         expected = {**settings.GUARDED, "read_only": 1, "tx_read_only": 1, "event_scheduler": 0}
@@ -284,7 +313,8 @@ class Follower:
             self._wake_reporter.wait(started_s + CHECK_INTERVAL_S - time.monotonic())
 
     def _report_to(self, leader: Primary) -> None:
-        with contextlib.closing(connect(self._server.layout, self._address(leader), REPORT_TIMEOUT_S)) as channel:
+        channel = connect(self._resource, self._server.layout, self._address(leader), REPORT_TIMEOUT_S)
+        with contextlib.closing(channel):
             self._channel = channel
             channel.send({"request": "report", "node": self._resource.node_name})
             while self.leader == leader:

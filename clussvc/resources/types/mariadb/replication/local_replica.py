@@ -20,7 +20,7 @@ from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
 from clussvc.resources.types.mariadb.replication import clone
-from clussvc.resources.types.mariadb.replication.channel import Channel, Listener
+from clussvc.resources.types.mariadb.replication.channel import Channel, Credentials, Listener
 from clussvc.resources.types.mariadb.replication.cloner import Cloner
 from clussvc.resources.types.mariadb.replication.drain import Drain, measure_backlog, replay_error
 from clussvc.resources.types.mariadb.replication.follower import (
@@ -74,7 +74,7 @@ class LocalReplica:
         self._rebuilt_s: deque[float] = deque(maxlen=REBUILDS_MAX)
         self._old_term_has_ended = False
         self._stopping = threading.Event()
-        self._listener = Listener(layout.peer_port, lambda: self.layout.secret, self._serve)
+        self._listener = Listener(layout.peer_port, lambda: Credentials.of(resource, self.layout.secret), self._serve)
 
     # --- Starting and stopping ------------------------------------------------------------------------------------
 
@@ -168,7 +168,7 @@ class LocalReplica:
             return Recovery.COMMIT
         if (address := self._primary_address) and not is_in_sync(self._resource):
             with contextlib.suppress(OSError):
-                primary, era = ask_primary(self.layout, address), self.layout.era
+                primary, era = ask_primary(self._resource, self.layout, address), self.layout.era
                 is_successor = not primary["forced"] and primary.get("era", era) == era
                 return Recovery.TRUNCATE if is_successor else Recovery.COMMIT
         # Right after the crash, the Raft log still names this node. Only a later election means that it was chosen.
@@ -367,6 +367,7 @@ class LocalReplica:
             history = self.server.history(self.server.probe)
             is_forced = self.layout.forced_mark.exists()
             origin = {"forced": is_forced, "era": self.layout.era, "lineage": lineage.read(self.layout.data)}
-            channel.send({"history": str(history), **origin})
+            offer = self.server.tls_offer(request.get("address", ""))
+            channel.send({"history": str(history), **origin, **offer})
         elif request["request"] == "clone":
             self._donor.serve(self.server, channel, is_blocked=source.lacks_acknowledger())

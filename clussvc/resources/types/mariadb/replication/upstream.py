@@ -11,10 +11,11 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.plugin import masking
+from clussvc.plugin.replication import ReplicationTls
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.replication.interruption import interrupt
 from clussvc.resources.types.mariadb.replication.progress import Progress
-from clussvc.resources.types.mariadb.server import engines, settings
+from clussvc.resources.types.mariadb.server import engines
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.process import Server
 from clussvc.resources.types.mariadb.server.relay_log import find_backlog
@@ -23,6 +24,7 @@ from clussvc.resources.types.mariadb.server.session import ADMIN, Row
 RETRY_S: Final = 2.0
 """The pause before a replication thread that has failed is started again."""
 BINLOG_UNAVAILABLE: Final = 1236
+TLS_FAILED: Final = 2026
 LAG_S_MAX: Final = 10
 """A move to a replica that needs longer to apply its relay log is refused."""
 ROLLBACKS_MAX: Final = 2
@@ -44,6 +46,9 @@ class Source:
     user: str
     password: str = field(repr=False)
     acknowledge: bool
+    tls: ReplicationTls
+    authority: str = ""
+    """The certificates that verify it, unless it has the cluster's certificate."""
 
 
 class Upstream:
@@ -133,6 +138,10 @@ class Upstream:
         status = self._server.probe.row("SHOW SLAVE STATUS")
         return self._source is not None and status.get("Last_IO_Errno") == BINLOG_UNAVAILABLE
 
+    def has_tls_error(self) -> bool:
+        """Query whether the last attempt to connect has failed in the TLS handshake."""
+        return self._server.probe.row("SHOW SLAVE STATUS").get("Last_IO_Errno") == TLS_FAILED
+
     def hold(self) -> bool:
         """Stop receiving, and keep applying. Return whether everything that was received is applied."""
         status = self._detach()
@@ -207,7 +216,18 @@ class Upstream:
         actual = [status.get(name) for name in ("Master_Host", "Master_Port", "Master_User", "Using_Gtid", "SQL_Delay")]
         if actual != [source.address, self._server.layout.port, source.user, "Slave_Pos", 0]:
             return False
+        is_encrypted, authority, is_verified = self._tls_options(source)
+        actual = [status[f"Master_SSL_{name}"] for name in ("Allowed", "CA_File", "Verify_Server_Cert")]
+        if actual != ["Yes" if is_encrypted else "No", authority, "Yes" if is_verified else "No"]:
+            return False
         return bool(self._sql.value("SELECT @@global.rpl_semi_sync_slave_enabled")) == source.acknowledge
+
+    def _tls_options(self, source: Source) -> tuple[int, str, int]:
+        """Return the values of master_ssl, master_ssl_ca and master_ssl_verify_server_cert."""
+        if source.tls is ReplicationTls.VERIFIED:
+            layout = self._server.layout
+            return 1, str(layout.primary_authority if source.authority else layout.authority), 1
+        return int(source.tls is ReplicationTls.UNVERIFIED), "", 0
 
     def _attach(self, source: Source) -> None:
         sql, layout = self._sql, self._server.layout
@@ -222,11 +242,13 @@ class Upstream:
         position = self._server.history(sql).position
         if History.parse(sql.value("SELECT @@global.gtid_slave_pos")) != position:
             sql.query("SET GLOBAL gtid_slave_pos = %s", str(position))
+        if source.authority:
+            layout.write(layout.primary_authority, source.authority, durably=False)
         sql.query(
             "CHANGE MASTER TO master_host = %s, master_port = %s, master_user = %s, master_password = %s,"
-            " master_ssl = %s, master_ssl_verify_server_cert = 0, master_use_gtid = slave_pos, master_delay = 0,"
-            " master_connect_retry = 1, master_heartbeat_period = 2",
-            *(source.address, layout.port, source.user, source.password, int("ssl_cert" in settings.wanted(layout))),
+            " master_ssl = %s, master_ssl_ca = %s, master_ssl_verify_server_cert = %s, master_use_gtid = slave_pos,"
+            " master_delay = 0, master_connect_retry = 1, master_heartbeat_period = 2",
+            *(source.address, layout.port, source.user, source.password, *self._tls_options(source)),
         )
         self._start("")
         self._source = source

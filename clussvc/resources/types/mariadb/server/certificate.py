@@ -1,10 +1,43 @@
-"""The server's TLS certificate (ssl_cert): reloading after a renewal, and the warning before it expires."""
+"""The server's TLS certificate, the cluster's or that of ssl_cert: renewal, and the warning before it expires."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
+from typing import Final
+
 from clussvc.plugin.data_warnings import expiry_warning
 from clussvc.plugin.paths import GuardedPath
+from clussvc.plugin.replication import ServerCertificate
+from clussvc.plugin.types import Resource
+from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import Session, SqlError
+
+_CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\s")
+
+
+def install_certificate(resource: Resource, layout: Layout) -> None:
+    """Write the files of the cluster's present certificate."""
+    certificate = resource.server_certificate()
+    if certificate is not None:
+        certificate.install(layout.folder, layout.user)
+
+
+def own_authority(layout: Layout, options: Mapping[str, str], address: str) -> str:
+    """Return the content of ssl_ca if a replica could verify ssl_cert with it at this address, or else ""."""
+    if not options.get("ssl_cert") or not options.get("ssl_ca"):
+        return ""
+
+    def read(name: str) -> str:
+        return (layout.data / name).read_for(layout.user).decode(errors="replace") + "\n"
+
+    try:
+        chain, key = read(options["ssl_cert"]), read(options.get("ssl_key") or options["ssl_cert"])
+        authorities = "".join(_CERTIFICATE.findall(read(options["ssl_ca"])))  # The file may also hold a key.
+    except OSError:
+        return ""
+    certificate = ServerCertificate(chain=chain, key=key, authorities=authorities)
+    return authorities if certificate.is_valid_for(address) else ""
 
 
 class CertificateWatch:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
+from clussvc.plugin.replication import ServerCertificate
 from clussvc.plugin.types import PropertyValue
 
 DEFAULT_PORT: Final = 3306
@@ -79,6 +80,21 @@ class Layout:
     def config(self) -> GuardedPath:
         """The generated option file."""
         return self.folder / "my.cnf"
+
+    @property
+    def certificate(self) -> GuardedPath:
+        """The certificate that the cluster has issued to the server, with its key."""
+        return self.folder / ServerCertificate.SERVER_FILE
+
+    @property
+    def authority(self) -> GuardedPath:
+        """The authority that verifies the other servers."""
+        return self.folder / ServerCertificate.AUTHORITY_FILE
+
+    @property
+    def primary_authority(self) -> GuardedPath:
+        """A copy of the primary's ssl_ca."""
+        return self.folder / "primary-ca.pem"
 
     @property
     def primary_mark(self) -> GuardedPath:

@@ -11,9 +11,11 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.plugin import masking
+from clussvc.plugin.replication import ReplicationTls
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.server import engines, settings
 from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
+from clussvc.resources.types.mariadb.server.certificate import install_certificate, own_authority
 from clussvc.resources.types.mariadb.server.gtid import Gtid, History
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.reply_gate import ReplyGate
@@ -61,7 +63,10 @@ class Server:
 
     def __init__(self, resource: Resource, layout: Layout, on_exit: Callable[[], None], *, truncate: bool) -> None:
         """Start the server. With ``truncate``, its crash recovery drops the transactions that it had not committed."""
+        install_certificate(resource, layout)
         write_files(layout)
+        self.tls = settings.tls_of(layout, has_certificate=layout.certificate.exists())
+        """What its settings allow replicas, whatever the address. Only a restart changes that."""
         # These files are not crash-safe. The relay log is read without them.
         for name in ("master.info", "relay-log.info"):
             (layout.data / name).unlink(missing_ok=True)
@@ -76,6 +81,7 @@ class Server:
         self.variables = Variables()
         self.gate = ReplyGate(layout)
         self._options = settings.wanted(layout)
+        self._first_settings = settings.plain(layout)
         self._static: set[str] = set()
         words = [layout.program("mariadbd"), f"--defaults-file={layout.config}", f"--server-id={self.id}"]
         words += [f"--init-file={layout.folder / 'start.sql'}", *(["--init-rpl-role=SLAVE"] if truncate else [])]
@@ -84,6 +90,12 @@ class Server:
             words, user=layout.user, essential=False, environment=self.gate.environment
         )
         threading.Thread(target=self._await_exit, args=(on_exit,), name="mariadb exit", daemon=True).start()
+
+    def tls_offer(self, address: str) -> dict[str, str]:
+        """Tell a replica how to connect to this address. An ``authority`` takes the place of the cluster's."""
+        if authority := own_authority(self.layout, self._first_settings, address):
+            return {"tls": ReplicationTls.VERIFIED, "authority": authority}
+        return {"tls": self.tls}
 
     def new_session(self) -> Session:
         """Return a further session, which the caller closes."""

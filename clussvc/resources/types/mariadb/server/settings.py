@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from clussvc.plugin.paths import GuardedPath
+from clussvc.plugin.replication import ReplicationTls
 from clussvc.plugin.types import ClusterError, Trial
 from clussvc.resources.types.mariadb.server import engines
 from clussvc.resources.types.mariadb.server.layout import Layout
@@ -84,6 +85,7 @@ _UNSAFE_VALUES: Final[Mapping[str, str]] = {
     "innodb": "off|false|0",
     "debug_no_sync": "on|true|1",
 }
+_TLS_SWITCHES: Final = ("skip_ssl", "disable_ssl")
 _KEY_SERVICES: Final = re.compile("hashicorp_key|aws_key")
 _NAME: Final = re.compile(r"[a-z][a-z0-9_.]*")
 _MODIFIERS: Final = re.compile(r"^((loose|maximum|autoset|enable|disable|skip)_)+")
@@ -151,12 +153,25 @@ def problems(settings: Iterable[str]) -> list[str]:
     return sentences
 
 
-def conflicts(layout: Layout) -> list[str]:
+def conflicts(layout: Layout, *, has_certificate: bool) -> list[str]:
     """Return a clause for each setting that needs another one."""
-    chosen = parse(layout.settings)
-    if is_on(chosen.get("require_secure_transport", "")) and not chosen.get("ssl_cert"):
-        return ["require_secure_transport would lock out the replicas; set ssl_cert and ssl_key too"]
+    is_required = is_on(parse(layout.settings).get("require_secure_transport", ""))
+    if is_required and tls_of(layout, has_certificate=has_certificate) is ReplicationTls.OFF:
+        remedy = "turn ssl on" if has_certificate else "finish the upgrade first, or set ssl_cert and ssl_key too"
+        return [f"require_secure_transport would lock out the replicas; {remedy}"]
     return []
+
+
+def tls_of(layout: Layout, *, has_certificate: bool) -> ReplicationTls:
+    """Return how replicas can connect to a server with these settings. ``has_certificate`` means the cluster's.
+
+    A server has one certificate, and MariaDB verifies only one that names the node, which an administrator's need not.
+    """
+    chosen = plain(layout)
+    if chosen.get("ssl_cert"):
+        return ReplicationTls.UNVERIFIED
+    is_off = not is_on(chosen.get("ssl", "on")) or any(is_on(chosen.get(name, "")) for name in _TLS_SWITCHES)
+    return ReplicationTls.VERIFIED if has_certificate and not is_off else ReplicationTls.OFF
 
 
 def host_problems(layout: Layout) -> list[str]:
@@ -227,6 +242,8 @@ def option_file(layout: Layout) -> str:
     """Return the text of my.cnf. Every server starts as a read-only replica that is not connected."""
     paths = {"datadir": layout.data, "socket": layout.socket, "pid_file": layout.run / "mariadb.pid"}
     options = {**wanted(layout), **GUARDED, **FIXED, **paths, "port": layout.port, "event_scheduler": "OFF"}
+    if tls_of(layout, has_certificate=layout.certificate.exists()) is ReplicationTls.VERIFIED:
+        options |= {"ssl_cert": layout.certificate, "ssl_key": layout.certificate}
     # A starting server deletes all temporary tables in its tmpdir, which can crash another server that shares it.
     if ":" not in str(layout.run):  # A colon would separate two directories.
         options.setdefault("tmpdir", layout.run)
@@ -263,6 +280,9 @@ def apply_changes(session: Session, old: Mapping[str, str], new: Mapping[str, st
     static = []
     for name in {**old, **new}:
         if old.get(name) == new.get(name) or name == "event_scheduler":
+            continue
+        if name.removeprefix("loose_") == "ssl":  # It is no variable, and a reserved word.
+            static.append(name)
             continue
         variable = name.removeprefix("loose_")
         try:

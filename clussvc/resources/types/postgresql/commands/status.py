@@ -36,6 +36,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("Address", own["addresses"]),
         ("Read address", [f"{address} on {each['node']}" for each in readers for address in each["addresses"]]),
         ("Durability", database["durability"]),
+        ("TLS", databases.tls({node["node"]: node.get("tls") for node in database["nodes"] if node["role"]})),
         ("Last backup", databases.last_backup(database) or "not set up"),
         ("Last full backup", databases.age(database, "last_full_backup_s")),
         ("Archive backlog", databases.backlog(database)),

@@ -14,6 +14,7 @@ from clussvc.model.resources.data.data_warnings import SETTING_CHANGED, list_nam
 from clussvc.resources.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.config.hba import HbaRules
 from clussvc.resources.types.postgresql.config.settings import ServerSettings
+from clussvc.resources.types.postgresql.config.tls import default_tls_settings
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
 from clussvc.resources.types.postgresql.server.connection import SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY, ReplicaLayout
@@ -43,12 +44,16 @@ class ConfigManager:
     def prepare_start(self, origin: Origin, *, is_restart: bool) -> None:
         """Write the settings for the next start. Raises ClusterError(``bad-property``) if none are valid."""
         with self._lock:
-            self.settings.origin, self.settings.managed = origin, self._managed()
+            self.settings.origin = origin
             self.settings.read()
+            self.settings.managed = self._all_managed()
             self.settings.write(is_primary=False)
             if is_restart:
                 self.settings.lower()
             self.settings.starting()
+
+    def _all_managed(self) -> dict[str, str]:
+        return default_tls_settings(self._resource, self._layout, self.settings.chosen) | self._managed()
 
     def update(self, talk: SqlSession, changed: Collection[str] = ()) -> list[str]:
         """Apply settings and rules, and return the problems with the ``changed`` properties, named in lower case."""
@@ -72,9 +77,9 @@ class ConfigManager:
         ((standby, paused),) = session.query(RECOVERY_STATE)
         with self._lock:
             settings.started()
-            before, settings.managed = settings.managed, self._managed()
-            self._unwritten |= before != settings.managed
             self._unwritten |= settings.read() or paused == "t" or bool(settings.raised)
+            before, settings.managed = settings.managed, self._all_managed()
+            self._unwritten |= before != settings.managed
             written = self._unwritten and settings.write(is_primary=standby != "t")
             self._unwritten = False
             for name in settings.altered_managed:

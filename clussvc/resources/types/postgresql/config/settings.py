@@ -92,6 +92,7 @@ class ServerSettings:
         self._tried: tuple[object, ...] = ()
         self._text = self._written = self._starting = ""
         self._configured: dict[str, int] = {}
+        self._accepted: dict[str, str] = {}
         self.raised: dict[str, int] = {}
         """Settings that are raised above their configured values to match the primary."""
         self.managed: dict[str, str] = {}
@@ -194,6 +195,7 @@ class ServerSettings:
                 raise
             return error.message
         self._text = text
+        self._accepted = self._settings_in(self._layout.directory / TRIAL)
         return ""
 
     def _trial_value(self, name: str) -> int:
@@ -244,6 +246,11 @@ class ServerSettings:
             for name, value in wanted.items()
             if value != self._running[name] and (name in self._altered or name in self._pinned)
         )
+
+    @property
+    def chosen(self) -> dict[str, str]:
+        """The administrator's settings that are in use, from the files, the property and ALTER SYSTEM."""
+        return self._accepted | self._altered
 
     @property
     def altered_managed(self) -> list[str]:

@@ -1,7 +1,11 @@
-"""TLS with mutual verification between the nodes of a replicated database.
+"""TLS of a replicated database.
 
-Each node has a certificate that is valid for the primary's address, since any node can become the primary. The same
-certificate identifies the node when it connects as a replica.
+A server has one certificate: that of ``TlsCertificate``, else the one in its own settings, else the cluster's. A
+replica cannot know which of the last two its primary uses, so it verifies the primary by channel binding: the primary
+must prove that it knows the password, and the proof covers the certificate of this connection.
+
+With ``TlsCertificate``, each node has a certificate that is valid for the primary's address, since any node can become
+the primary. The same certificate identifies the node when it connects as a replica.
 """
 
 from __future__ import annotations
@@ -10,36 +14,80 @@ import contextlib
 import pwd
 import ssl
 import stat
+import threading
 import time
 from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.replication.sdk.certificates import expiry_warning
+from clussvc.model.resources.server_tls import ReplicationTls
+from clussvc.replication.sdk.certificates import ServerCertificate, expiry_warning, shake_hands
 from clussvc.resource_manager.value_rules import check_absolute
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import update_warning
-from clussvc.resources.types.postgresql.server.layout import TLS_REQUIRED
+from clussvc.resources.types.base import Resource, update_warning, values_of
+from clussvc.resources.types.postgresql.server.conf_files import TRUE_WORDS, parse_line
+from clussvc.resources.types.postgresql.server.layout import ENCRYPTED, TLS_RULE, WITH_CERTIFICATE, ReplicaLayout
 from clussvc.resources.types.postgresql.server.user_access import copy_in_memory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
 FILES: Final = ("TlsCertificate", "TlsKey", "TlsAuthority")
 CHECK_EVERY_S: Final = 3_600
+_FALSE_WORDS: Final = ("off", "false", "no", "0")
+_OPTIONAL_FILES: Final = ("ssl_ca_file", "ssl_crl_file", "ssl_crl_dir", "ssl_dh_params_file")
 
 
-def tls_parameters(values: Mapping[str, PropertyValue], address: str = "") -> dict[str, str]:
+def tls_state(resource: Resource) -> ReplicationTls:
+    """Return how a replica connects to the other nodes."""
+    values = values_of(resource)
+    if values.get("TlsAuthority"):
+        return ReplicationTls.VERIFIED
+    if _is_switched_off(values):
+        return ReplicationTls.OFF
+    return ReplicationTls.VERIFIED if resource.peers_have_certificates else ReplicationTls.OPTIONAL
+
+
+def _is_switched_off(values: Mapping[str, PropertyValue]) -> bool:
+    settings = dict(map(parse_line, listed(values, "Settings")))
+    return settings.get("ssl", "").lower() in _FALSE_WORDS
+
+
+def tls_parameters(resource: Resource, layout: ReplicaLayout, address: str) -> dict[str, str]:
     """Return the libpq parameters with which a replica connects to the primary at ``address``, if there is one."""
-    if not values.get("TlsAuthority"):
+    if tls_state(resource) is not ReplicationTls.VERIFIED:
         return {}
+    values = resource.properties
+    if not values.get("TlsAuthority"):
+        # Without these, libpq would use the files in the user's ~/.postgresql, which are meant for other servers.
+        absent = dict.fromkeys(("sslcert", "sslrootcert"), str(layout.directory / "no-certificate"))
+        return {**absent, "sslmode": "require", "channel_binding": "require", "gssencmode": "disable"}
     parameters = dict(zip(("sslcert", "sslkey", "sslrootcert"), (str(values[name]) for name in FILES), strict=True))
     if values.get("TlsServerName") and address:
         parameters |= {"host": str(values["TlsServerName"]), "hostaddr": address}
     return {**parameters, "sslmode": "verify-full", "gssencmode": "disable"}
 
 
+def default_tls_settings(resource: Resource, layout: ReplicaLayout, configured: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings that give the server the cluster's certificate, unless the administrator has chosen.
+
+    Only the property Settings can turn TLS off, because all nodes must agree on that.
+    """
+    values, own = values_of(resource), layout.directory / ServerCertificate.SERVER_FILE
+    has_chosen = values.get("TlsAuthority") or configured.get("ssl", "").lower() in TRUE_WORDS
+    if has_chosen or _is_switched_off(values) or not own.exists():
+        return {}
+    # A missing file does no harm while TLS is off, but would now keep the server from starting.
+    missing = [name for name in _OPTIONAL_FILES if configured.get(name) and not _exists(layout.data / configured[name])]
+    return {"ssl": "on", "ssl_cert_file": str(own), "ssl_key_file": str(own), **dict.fromkeys(missing, "")}
+
+
+def _exists(path: GuardedPath) -> bool:
+    return _changed_ns(path) != 0
+
+
 class TlsWorker(Worker):
-    """Turns TLS on, reloads renewed certificates, and warns of unusable ones."""
+    """Installs the cluster's certificate, reloads renewed certificates, and warns of unusable ones."""
 
     properties = (
         PropertyInfo(
@@ -62,11 +110,14 @@ class TlsWorker(Worker):
             doc="The name in all certificates. The default is LeaderAddress.",
         ),
     )
-    interval_s = 5.0
+    interval_s = 2.0
 
     def __init__(self, server: LocalServer) -> None:
         super().__init__(server)
         self._loaded: tuple[object, ...] = ()
+        self._reloaded_ns = 0
+        """The change time of the cluster's certificate at the last reload."""
+        self._writing = threading.Lock()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Iterator[str]:
@@ -86,11 +137,21 @@ class TlsWorker(Worker):
         return [problem] if problem else []
 
     def prepare(self) -> None:
-        """Record for the access rules whether replicas need a certificate."""
-        if self.server.values.get("TlsAuthority"):
-            self.server.layout.write(TLS_REQUIRED, "")
-        else:
-            (self.server.layout.directory / TLS_REQUIRED).unlink(missing_ok=True)
+        """Install the cluster's certificate, and record for the access rules what replicas need."""
+        resource, layout = self.server.resource, self.server.layout
+        with self._writing:
+            if (certificate := resource.server_certificate()) is not None:
+                certificate.install(layout.directory, layout.user)
+            rule = ENCRYPTED if tls_state(resource) is ReplicationTls.VERIFIED else ""
+            if resource.properties.get("TlsAuthority"):
+                rule = WITH_CERTIFICATE
+            if rule != layout.read(TLS_RULE):
+                layout.write(TLS_RULE, rule)
+
+    def before_start(self) -> None:
+        """Restore the certificate if somebody has removed it."""
+        self.prepare()
+        self._reloaded_ns = _changed_ns(self.server.layout.directory / ServerCertificate.SERVER_FILE)
 
     def settings(self) -> dict[str, str]:
         """Turn TLS on, unless the files would keep the server from starting."""
@@ -101,7 +162,20 @@ class TlsWorker(Worker):
         return {"ssl": "on", "ssl_cert_file": certificate, "ssl_key_file": key, "ssl_ca_file": authority}
 
     def poll(self) -> None:
-        """Check the files when they change, and once an hour."""
+        """Keep the server on the present certificate."""
+        self.prepare()
+        changed_ns = _changed_ns(self.server.layout.directory / ServerCertificate.SERVER_FILE)
+        if changed_ns != self._reloaded_ns:
+            self._reload()
+            self._reloaded_ns = changed_ns
+        self._check_own_files()
+
+    def _reload(self) -> None:
+        with self.server.layout.connect() as session:
+            session.query("select pg_reload_conf()")
+
+    def _check_own_files(self) -> None:
+        """Check the files of TlsCertificate when they change, and once an hour."""
         values, resource = self.server.values, self.server.resource
         if not values.get("TlsAuthority"):
             resource.clear_warning("tls")
@@ -109,7 +183,7 @@ class TlsWorker(Worker):
         times = [_changed_ns(GuardedPath(str(values[name]))) for name in FILES]
         state = (
             times,
-            tls_parameters(values),
+            [values[name] for name in FILES],
             values.get("TlsServerName"),
             values.get("LeaderAddress"),
             time.time() // CHECK_EVERY_S,
@@ -118,8 +192,7 @@ class TlsWorker(Worker):
             return
         problem = _file_problem(values) or _handshake(values)
         if not problem and state[:1] != self._loaded[:1]:
-            with self.server.layout.connect() as session:
-                session.query("select pg_reload_conf()")
+            self._reload()
         update_warning(resource, "tls", problem or expiry_warning(GuardedPath(str(values["TlsCertificate"]))))
         self._loaded = state
 
@@ -151,7 +224,6 @@ def _handshake(values: Mapping[str, PropertyValue]) -> str:
     certificate = str(values["TlsCertificate"])
     name = str(values.get("TlsServerName") or values.get("LeaderAddress"))
     client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     try:
         with (
             copy_in_memory(certificate) as chain,
@@ -162,10 +234,7 @@ def _handshake(values: Mapping[str, PropertyValue]) -> str:
                 context.load_cert_chain(chain, key, password="")
                 context.load_verify_locations(authority)
                 context.verify_mode = ssl.CERT_REQUIRED
-        ends = client.wrap_bio(down, up, server_hostname=name), server.wrap_bio(up, down, server_side=True)
-        for end in ends * 4:
-            with contextlib.suppress(ssl.SSLWantReadError):
-                end.do_handshake()
+        shake_hands(client, server, name)
         return ""
     except ssl.SSLCertVerificationError as error:
         remedy = f"Use one from TlsAuthority that is valid for {name}, for both server and client authentication"

@@ -15,6 +15,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Properties, update_warning
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -28,6 +29,22 @@ MARK: Final = "standby-cluster"
 """This file shows that the data have never been anything but a replica of the source."""
 DISCONNECTED_WARNING_S: Final = 15.0
 PARAMETERS: Final = re.compile(r"host|hostaddr|port|user|ssl(mode|cert|key|rootcert|crl)|target_session_attrs")
+
+
+def source_tls(source: str) -> ReplicationTls:
+    """Return how the value of Source protects the connection."""
+    if not source:
+        return ReplicationTls.UNKNOWN
+    parameters = source_parameters(source)
+    match parameters.get("sslmode"):
+        case "verify-ca" | "verify-full":
+            return ReplicationTls.VERIFIED
+        case "require":
+            return ReplicationTls.VERIFIED if "sslrootcert" in parameters else ReplicationTls.UNVERIFIED
+        case "disable":
+            return ReplicationTls.OFF
+        case _:
+            return ReplicationTls.OPTIONAL
 
 
 def is_standby_cluster(values: Mapping[str, PropertyValue] | Properties) -> bool:

@@ -362,7 +362,7 @@ class Upstream:
             "application_name": application_name(self._resource.node_name, timeline),
             "connect_timeout": 2,
         }
-        return conninfo_text(parameters | tls_parameters({name: properties[name] for name in properties}, address))
+        return conninfo_text(parameters | tls_parameters(self._resource, self._layout, address))
 
     @property
     def _source_name(self) -> str:

@@ -10,6 +10,8 @@
 - ``follows``: the inode number of the data directory while it is a standby. If it is marked but is no standby, it was
   promoted outside the cluster.
 - ``password``: the replication password.
+- ``tls``: ``encrypted`` if replicas must use TLS, and ``certificate`` if they must also present one.
+- ``cluster-server.pem`` and ``cluster-ca.pem``: see :mod:`..config.tls`.
 - ``made``: the inode number of a data directory that the cluster created, and may therefore replace.
 - ``stopped``: the process id of a server that the primary's resource stopped. It is restarted as a standby.
 - ``data.LABEL`` and ``exchanging``: see :mod:`.data_sets`.
@@ -58,7 +60,9 @@ ACCEPTED_RULES: Final = "access.good"
 STANDBY_MARK: Final = "follows"
 """This file exists from the start of a standby until the cluster promotes it."""
 EXCHANGING: Final = "exchanging"
-TLS_REQUIRED: Final = "tls"
+TLS_RULE: Final = "tls"
+ENCRYPTED: Final = "encrypted"
+WITH_CERTIFICATE: Final = "certificate"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,8 +153,9 @@ class ReplicaLayout:
     def own_rules(self) -> str:
         """The authentication rules for the cluster's own connections."""
         replicas = f"replication,postgres {ROLE} all scram-sha-256"
-        if (self.directory / TLS_REQUIRED).exists():
-            replicas = f"hostssl {replicas} clientcert=verify-ca\nhost replication,all {ROLE} all reject"
+        if rule := self.read(TLS_RULE):
+            option = " clientcert=verify-ca" if rule == WITH_CERTIFICATE else ""
+            replicas = f"hostssl {replicas}{option}\nhost replication,all {ROLE} all reject"
         else:
             replicas = f"host {replicas}"
         return f"local all {self.user},{LOCAL_ROLE} trust\nhost replication,all {LOCAL_ROLE} all reject\n{replicas}\n"

@@ -142,7 +142,11 @@ def test_a_query_fails_when_the_address_of_the_primary_moves_before_the_answer(n
         return SimpleNamespace(status=done.returncode, output=done.stderr)
 
     resource = SimpleNamespace(
-        run=run, node_name="NODE2", primary_address="", properties={"LeaderAddress": "127.0.0.1"}
+        run=run,
+        node_name="NODE2",
+        primary_address="",
+        peers_have_certificates=False,
+        properties={"LeaderAddress": "127.0.0.1"},
     )
     with socket.create_server(("127.0.0.1", 0)) as listener:
         threading.Thread(target=forward_until_the_first_query, args=(listener, node.home.port), daemon=True).start()
