@@ -11,6 +11,7 @@ from typing import Any, Literal
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.api.requests import Change, Query, R, declaration_of
+from clussvc.api.support.arguments import Shown
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, needs_level
@@ -77,6 +78,8 @@ class Session:
     """/yes was given, so ``warn`` does not ask."""
     collected: list[Change] = field(default_factory=list)
     """The collected changes, for ``Configuration.suppose``."""
+    based_on: Sequence[Shown] = ()
+    """The values that a form of the web console showed. Its change is refused if they have changed since."""
     print_progress: Callable[[str], None] = streams.print_progress
     """Prints a progress line. It is not used with JSON output."""
     print_warning: Callable[[str], None] = streams.print_error

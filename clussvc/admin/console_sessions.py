@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, caller_by_uid
+from clussvc.global_update.apply.credentials.certificates import is_revoked
 from clussvc.global_update.updates import RevokeCertificate
 from clussvc.linux.syscalls import boottime_s
 from clussvc.model.config import Config
@@ -68,7 +69,7 @@ class ConsoleSessions:
             caller=replace(caller, local=False, certificate=""),
             method=method,
             began_ms=time.time_ns() // 1_000_000,
-            expires_s=boottime_s() + (LINK_S if method == LINK else SESSION_S),
+            expires_s=boottime_s() + _lifetime_s(caller, method),
             account=None if caller.key else account_state(caller.who),
         )
         with self._lock:
@@ -120,8 +121,7 @@ class ConsoleSessions:
     def on_config(self, config: Config, update: object = None) -> None:
         """End the sessions that a key rotation or a revocation invalidates.
 
-        ``update`` is the accepted update that led to ``config``. For sessions that were opened with a certificate, the
-        certificate is checked on every request.
+        ``update`` is the accepted update that led to ``config``.
         """
         before, self._config = self._config or config, config
         if config.key_exchanges != before.key_exchanges:
@@ -132,9 +132,18 @@ class ConsoleSessions:
         if config.certificates is not before.certificates:
             names |= {each.name for each in {*config.certificates} - {*before.certificates} if not each.key}
         revoked = {name.casefold() for name in names}
-        for session in [*self._known.values()] if revoked else ():
-            if session.caller.who.casefold() in revoked:
+        for session in [*self._known.values()] if revoked or config.certificates is not before.certificates else ():
+            who, key = session.caller.who, session.caller.key
+            if who.casefold() in revoked or (key and is_revoked(config, who, key)):
                 self.end(session.id)
+
+
+def _lifetime_s(caller: Caller, method: str) -> float:
+    """Return how long a session or link lasts. It ends with the caller's certificate at the latest."""
+    usual_s = LINK_S if method == LINK else SESSION_S
+    left_s = caller.ends_ms / 1_000 - time.time()
+    # If only this node's clock is past the expiry, the clocks of the others decide on each request.
+    return min(usual_s, left_s) if left_s > 0 else usual_s
 
 
 def account_state(name: str) -> object:

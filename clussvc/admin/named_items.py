@@ -11,13 +11,16 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.mask import MASK
 from clussvc.model.settings import FILES_BYTES_MAX
+from clussvc.model.user_input.channel_settings import HEADERS
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, file_of, parse_item
-from clussvc.model.user_input.programs import FILE_LISTS, SETTING_LISTS, VARIABLE_LISTS, split_entry
+from clussvc.model.user_input.programs import FILE_LISTS, HEADER_LISTS, SETTING_LISTS, VARIABLE_LISTS, split_entry
 
 
 def list_of(info: TypeDeclaration | None, name: str) -> str:
     """Return the declared list of which a name addresses one item; empty if it does not."""
     list_name, key = split_entry(name)
+    if list_name.casefold() in HEADER_LISTS:
+        return HEADERS if key and info is None else ""
     known = info.property_named(list_name) if info and key and not info.property_named(name) else None
     if known is None or known.kind != "M":
         return ""
@@ -26,13 +29,38 @@ def list_of(info: TypeDeclaration | None, name: str) -> str:
     return known.name
 
 
+def item_names(list_name: str, stored: PropertyValue | None) -> list[str]:
+    """Return the names of a list's items. An item without a name is left out, because all of it may be secret."""
+    listed = _items(stored)
+    if list_name.casefold() in FILE_LISTS:
+        return [parse_item(item).path for item in listed]
+    separator = ":" if list_name.casefold() in HEADER_LISTS else "="
+    names = (item.partition(separator)[0].strip() for item in listed if separator in item)
+    return list(dict.fromkeys(names))
+
+
+def has_item(stored: PropertyValue | None, name: str) -> bool:
+    """Return whether a list has the item that ``LIST.NAME`` addresses."""
+    try:
+        with_item(stored, name, None)
+    except ValueError:
+        return False
+    return True
+
+
+def _items(stored: PropertyValue | None) -> tuple[str, ...]:
+    return stored if isinstance(stored, tuple) else (stored,) if isinstance(stored, str) and stored else ()
+
+
 def with_item(stored: PropertyValue | None, name: str, given: Assigned | None) -> tuple[str, ...] | None:
     """Return a list after setting or removing the named item; None if it is then empty. Raises ValueError."""
     list_name, key = split_entry(name)
     is_file = list_name.casefold() in FILE_LISTS
-    listed = stored if isinstance(stored, tuple) else ()
+    listed = _items(stored)
     if list_name.casefold() in SETTING_LISTS:
         return _with_setting(listed, key, given) or None
+    if list_name.casefold() in HEADER_LISTS:
+        return _with_header(listed, key, given) or None
     items = {parse_item(item).path if is_file else item.partition("=")[0]: item for item in listed}
     if given is None:
         if items.pop(key, None) is None:
@@ -66,6 +94,19 @@ def _with_setting(listed: tuple[str, ...], name: str, given: Assigned | None) ->
     position = keys.index(key) if key in keys else len(others)
     others.insert(position, f"{name}={given.text}")
     return tuple(others)
+
+
+def _with_header(listed: tuple[str, ...], name: str, given: Assigned | None) -> tuple[str, ...]:
+    """Replace or remove the HTTP header of that name, in any case."""
+    headers = {item.partition(":")[0].strip().casefold(): item for item in listed}
+    key = name.casefold()
+    if key not in headers and (given is None or given.text == MASK):
+        raise ValueError(f"it is not set; there are: {', '.join(item_names(HEADERS, listed)) or 'none'}")
+    if given is None:
+        del headers[key]
+    elif given.text != MASK:
+        headers[key] = f"{name}: {given.text}"
+    return tuple(headers.values())
 
 
 def _setting_key(item: str) -> str:

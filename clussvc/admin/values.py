@@ -108,7 +108,7 @@ def private_changes(
     if isinstance(changes, Report):
         return changes
     for name, given in items:
-        list_name = named_items.list_of(info, name)
+        list_name = _canonical_name(named_items.list_of(info, name), present, info)
         try:
             changes[list_name] = named_items.with_item(changes.get(list_name, present.get(list_name)), name, given)
         except ValueError as error:

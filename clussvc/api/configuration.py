@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import ApiObject, Change, Plain
+from clussvc.api.support.arguments import Shown
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -32,6 +33,21 @@ def suppose(changes: list[Change]) -> Preview:
     """Preview changes (in the format of ``Cluster.change_many``) and their ``impact``, without making them."""
 
 
+@OBJECT.query(Role.ADMINISTRATOR)
+def check_values(shown: list[Shown]) -> None:
+    """Refuse with ``property-changed`` unless these values are still the ones that were shown."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def expect(shown: list[Shown]) -> None:
+    """Like :meth:`check_values`, as a precondition of the later changes in one ``Cluster.change_many``."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def secret_names(kind: str, name: str = "") -> dict[str, list[str]]:
+    """Return the names of the items in each secret list of an object, such as ``SecretEnvironment``."""
+
+
 @OBJECT.query()
 def compare(
     document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
@@ -50,8 +66,9 @@ def apply(document: dict[str, Any], digest: str, prune: bool = False, cursor: in
 
 @OBJECT.query()
 def compare_undo(cursor: int, resume: bool = False) -> Difference:
-    """Like :meth:`compare`, for :meth:`undo`. ``undone`` has the messages of the change's events. With ``resume``,
-    the first steps of the undo have been made, and only ``changed``, ``digest`` and ``steps`` are computed.
+    """Like :meth:`compare`, for :meth:`undo`. ``undone`` has the first messages of the change's ``undone_count``
+    events. With ``resume``, the first steps of the undo have been made, and only ``changed``, ``digest`` and ``steps``
+    are computed.
     """
 
 

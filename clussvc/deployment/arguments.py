@@ -22,6 +22,8 @@ class Source:
     """Instead, each group returns to the revision that it had before the running deployment."""
     prune: bool = False
     """The resources that the document's groups lack are deleted."""
+    reset: tuple[str, ...] = ()
+    """The private properties of the resource that return to their defaults."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,12 +10,13 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
+from clussvc.deployment.requests import EDITS_LEVEL
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values, yaml_file
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together
-from cluster_cli.commands.kinds import FILE, GROUP, RESOURCE, Amount, Number
+from cluster_cli.commands.kinds import FILE, GROUP, PROPERTY, RESOURCE, Amount, Number
 from cluster_cli.output import render, tables, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
@@ -132,12 +133,14 @@ def apply(
 @change("deploy set")
 @argument("resource", RESOURCE)
 @properties.SETTINGS
+@option("--unset", PROPERTY, "Reset a private property. Can be repeated.", many=True)
 @properties.SECRETS
 @_TIMES
 def set_(
     session: Session,
     resource: str,
     settings: Sequence[Assigned],
+    unset: Sequence[str],
     secret_files: Sequence[str],
     secret: Sequence[str],
     min_healthy_s: int | None,
@@ -147,7 +150,7 @@ def set_(
 
     'cluster deploy RESOURCE NAME=VALUE' is enough.
     """
-    if not (settings or secret_files):
+    if not (settings or secret_files or unset):
         raise UsageError("Give at least one NAME=VALUE.")
     session.require_level(LEVEL)
     row = session.call(api.resource.status(resource))[0]
@@ -159,7 +162,10 @@ def set_(
         rows = session.call(api.resource.properties(resource))
         marked: Any = next(one["value"] for one in rows if one["name"] == SECRET_PROPERTIES)
         common.append(secret_values.marks_assignment([*marked, *values.secret]))
-    start = api.deployment.set_properties(row["name"], common, [*values.private], min_healthy_s, ready_timeout_s)
+    based_on = [*session.based_on] if session.level >= EDITS_LEVEL else []
+    start = api.deployment.set_properties(
+        row["name"], common, [*values.private], min_healthy_s, ready_timeout_s, [*unset] or None, based_on or None
+    )
     return _deploy(session, start)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import ApiObject, Encoded
-from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.arguments import Assigned, Shown
 from clussvc.api.support.roles import Role
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.values import CommandState
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from clussvc.deployment.results import CheckResults, Comparison, Preflight, RevisionRow, ServerRestart
 
 OBJECT: Final = ApiObject("Deployment")
+EDITS_LEVEL: Final = 5
+"""From this functional level on, every coordinator knows the arguments ``reset`` and ``based_on``."""
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("document",))
@@ -37,8 +39,12 @@ def set_properties(
     private: list[Assigned] | None = None,
     min_healthy_s: float | None = None,
     ready_timeout_s: float | None = None,
+    reset: list[str] | None = None,
+    based_on: list[Shown] | None = None,
 ) -> OperationRow:
-    """Like :meth:`apply`, for properties of one resource."""
+    """Like :meth:`apply`, for properties of one resource. The private ones in ``reset`` are removed. It fails with
+    ``property-changed`` if one of its values in ``based_on`` has changed.
+    """
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations")

@@ -153,6 +153,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ReportAutonomousRun": 16,
     "EndWaits": 16,
     "CancelMove": 16,
+    "ExpectValue": 17,
 }
 """The format version that introduced each later update, by tag."""
 

@@ -322,3 +322,11 @@ def _instance_of(config: Config, resource: Resource, group: GroupId, number: int
 
 def _numbered(resources: Iterable[ResourceId], number: int) -> tuple[ResourceId, ...]:
     return tuple(ResourceId(f"{each}{INSTANCE_SIGN}{number}") for each in resources)
+
+
+def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
+    """Return the possible owners of a resource. For a primary, only those that may also run its replicas."""
+    nodes = sorted(config.nodes) if resource.possible_owners is None else list(resource.possible_owners)
+    for replica in replicas_of(config, resource)[:1]:
+        return [node for node in nodes if node in possible_nodes(config, replica.group)]
+    return nodes

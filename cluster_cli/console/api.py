@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import shlex
 import time
 from collections.abc import Mapping
@@ -25,13 +26,17 @@ def call_service(socket_path: str, method: str, *args: Any, **kwargs: Any) -> An
         return client.call_once("Upkeep", method, *args, **kwargs)
 
 
+def sign_out(socket_path: str, session_id: str, address: str) -> None:
+    """End a session. Raises the same errors as commands."""
+    with contextlib.closing(PageSession(socket_path, session_id, address)) as session:
+        session.call(api.upkeep.sign_out())
+
+
 def answer(socket_path: str, session_id: str, address: str, request: Mapping[str, Any]) -> Any:
     """Answer a page's request on behalf of a session. Raises the same errors as commands."""
     session = PageSession(socket_path, session_id, address)
     try:
         match request:
-            case {"leave": _}:
-                return session.call(api.upkeep.sign_out())
             case {"watch": [int(index), bool(holds_quorum), str(matching)]}:
                 return _watch(session, index, holds_quorum, matching)
             case {"ask": [str(object_), str(method), *arguments]}:

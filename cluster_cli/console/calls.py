@@ -2,26 +2,31 @@
 
 A page sends ``{"command": "group move", "values": {"group": "WEB", "from": "NODE1"}}``. The keys are the names of the
 arguments, and those of the options without their dashes. A value is a text as it would be typed, a list of them, true
-or false for a flag, or a file (see :mod:`.transfers`).
+or false for a flag, or a file (see :mod:`.transfers`). A setting is ``{"name": NAME, "value": VALUE}``, whose value is
+a text or a list of texts. It is not parsed, so it needs no quoting.
 """
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, Final
 
-from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
-from cluster_cli.commands import common
+from clussvc.model.user_input.programs import split_entry
+from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import Parameter, commands_of
-from cluster_cli.commands.kinds import LocalFile
+from cluster_cli.commands.kinds import SETTING, LocalFile
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
+from cluster_cli.inputs.lists import joined, split_list
 from cluster_cli.inputs.local_files import for_remote_user
 from cluster_cli.output.render import Screen
 from cluster_cli.session import UsageError
+
+_NO_EQUIVALENT: Final = "# A command line cannot express the list {name}. Use a YAML file with 'cluster config apply'."
 
 
 def key_of(parameter: Parameter) -> str:
@@ -60,12 +65,21 @@ class Call:
             if not isinstance(item, dict):
                 raise only_in_a_terminal()
             return str(item["name"]), self._transfers.add(item)
+        if isinstance(item, dict) and parameter.kind is not None and parameter.kind.name == SETTING.name:
+            setting = _setting(item)
+            text = f"{setting.name}={setting.text}"
+            return text, setting if parameter.kind is SETTING else text
         if parameter.kind is None and isinstance(item, bool):
             on, _, off = parameter.flags[0].partition("/")
             return on if item else off, item
         if parameter.kind is not None and type(item) in (str, int):
             return str(item), common.converted(key_of(parameter), parameter.kind, str(item))
         raise unknown_request()
+
+    @property
+    def assigned(self) -> list[str]:
+        """The names of the properties that get a value."""
+        return [value.name for _, _, value in self._typed if isinstance(value, Assigned)]
 
     def run(self, session: PageSession) -> Screen:
         """Call the command's function."""
@@ -80,9 +94,11 @@ class Call:
         is_ambiguous = False
         for parameter, text, value in self._typed:
             word = _masked(text, value, hidden)
+            if isinstance(value, Assigned) and value.format == LIST_FORMAT and split_list(value.text) != value.parts:
+                return _NO_EQUIVALENT.format(name=value.name)
             if parameter.kind is None:
                 options += [word] if word else []
-            elif parameter.flags:
+            elif parameter.flags and not self._is_plain_setting(parameter, value):
                 options += _option(parameter.flags[0], word)
             else:
                 arguments.append(word)
@@ -93,10 +109,28 @@ class Call:
         words = [*options, "--", *arguments] if is_ambiguous else [*arguments, *options]
         return shlex.join(["cluster", *self.command.path, *words])
 
+    def _is_plain_setting(self, parameter: Parameter, value: Any) -> bool:
+        """Return whether a private property can do without --parameter, because no common one has its name."""
+        return parameter is properties.PARAMETERS and not properties.is_common_name(self.command.path[0], value.name)
+
+
+def _setting(given: Mapping[str, Any]) -> Assigned:
+    match given:
+        case {"name": str(name), "value": str(text)} if name:
+            return Assigned(name=name, text=text, parts=(text,) if text else ())
+        case {"name": str(name), "value": list(items)} if name and all(isinstance(item, str) for item in items):
+            return Assigned(name=name, text=joined(items), parts=tuple(items), format=LIST_FORMAT)
+    raise unknown_request()
+
 
 def _masked(text: str, value: object, hidden: Collection[str]) -> str:
-    if isinstance(value, Assigned) and (value.name.casefold() in hidden or looks_secret(value.name, value.text)):
+    if not isinstance(value, Assigned):
+        return masked_text(text)
+    list_name, _ = split_entry(value.name)
+    if any(name.casefold() in hidden or looks_secret(name, value.text) for name in (value.name, list_name)):
         return f"{value.name}={MASK}"
+    if value.format == LIST_FORMAT:
+        return f"{value.name}={joined(masked_text(item, is_value=True) for item in value.parts)}"
     return masked_text(text)
 
 

@@ -13,7 +13,7 @@ from clussvc.model.security.secrets import MASK
 from cluster_cli.commands import preview
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.services import running
-from cluster_cli.console import conflicts, previews
+from cluster_cli.console import previews
 from cluster_cli.console.calls import Call
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import OperationRuns, PageSession
@@ -34,12 +34,12 @@ def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
     """
     if not 0 < len(request["commands"]) <= CHANGES_AT_ONCE:
         raise UsageError(f"One change may have 1 to {CHANGES_AT_ONCE} commands.")
-    session.reason, session.shown = str(request.get("reason", "")), request.get("unchanged", ())
+    session.reason = str(request.get("reason", ""))
     session.whatif = bool(request.get("whatif") or request.get("echo"))
     with contextlib.closing(Transfers(session)) as transfers:
         try:
             calls = [Call(command, transfers) for command in request["commands"]]
-            conflicts.require_unchanged(session.ask, session.shown)
+            session.base_on(request.get("unchanged", ()))
             with confined(str(session.socket_path), transfers.directory):
                 screen, changes = _run(session, calls, echo=bool(request.get("echo")))
         except OperationRuns as started:
@@ -48,17 +48,18 @@ def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
             report = report_of(error)
             message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
             raise CommandRefused(replace(report, message=message)) from error
-        answer = reply(session, screen, _lines(session, calls, screen, changes))
+        answer = reply(session, screen, _lines(session, calls, screen, changes), calls)
         answer["notes"] = [*map(transfers.with_names, answer["notes"])]
         return {**answer, "content": transfers.downloaded()}
 
 
-def reply(session: PageSession, screen: Screen, command: str) -> dict[str, Any]:
+def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Call] = ()) -> dict[str, Any]:
     """Return the outcome of a command in the form that the confirmation dialog shows."""
     text, failed = render.printable(screen.text), screen.status not in (0, configuration.NOTHING_CHANGED)
     data = screen.data
     if session.whatif and _has(screen, "values"):
-        data = {**data, "values": previews.with_fields(session, data["values"])}
+        values = previews.by_item(data["values"], session.based_on, [name for call in calls for name in call.assigned])
+        data = {**data, "values": previews.with_fields(session, values)}
     return {
         "command": command,
         "text": text,

@@ -15,12 +15,13 @@ from clussvc import api
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
-from clussvc.model.user_input.programs import FILE_LISTS
+from clussvc.model.user_input.programs import FILE_LISTS, split_entry
 from clussvc.packages import discovery
 from cluster_cli import templates
 from cluster_cli.session import Session
 
-Control = Literal["text", "number", "flag", "choice", "list", "secret"]
+Control = Literal["text", "number", "flag", "choice", "list", "secret", "entries"]
+"""``entries`` is a secret list whose items have names, by which they are changed one by one."""
 
 _NUMBERED: Final = re.compile(r"(?:^|(?<=\. ))(\d): (.+?)\.(?= \d: |$)")
 _WORD_OPTION: Final = re.compile(r"(?:^|(?<=\. ))([a-z]+): ")
@@ -101,6 +102,8 @@ class Field:
     """The cluster sets the value by itself."""
     prominent: bool = False
     """It is shown with the required values, although it is optional."""
+    multiline: bool = False
+    """The values of its entries are the contents of files."""
 
 
 def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]]:
@@ -137,6 +140,8 @@ def private_field(declared: Mapping[str, Any]) -> Field:
     """Describe a private property, given its declaration from ``ResourceType.types``."""
     name, doc, required = declared["name"], declared["doc"], declared["required"]
     label = declared.get("label", "")
+    if declared["secret"] and declared["kind"] == "M" and split_entry(f"{name}.NAME")[1]:
+        return Field(name=name, control="entries", help=doc, label=label, multiline=name.casefold() in FILE_LISTS)
     if name.casefold() in FILE_LISTS:
         doc += " To change them, apply a YAML file, or use 'cluster resource add-file'."
     if declared["secret"] and declared["kind"] != "M":
@@ -190,17 +195,25 @@ def _suggestions(doc: str) -> tuple[tuple[object, str], ...]:
 
 
 def _template(template: templates.Template) -> dict[str, Any]:
+    lists = template.variable_lists
+    fields = (template_field(name, value, lists.get(name, "")) for name, value in template.values.items())
     return {
         "name": template.name,
         "description": template.description,
         "types": [*dict.fromkeys(each.type for each in template.resources)],
-        "fields": [asdict(template_field(name, value)) for name, value in template.values.items()],
+        "fields": [*map(asdict, fields)],
     }
 
 
-def template_field(name: str, value: templates.TemplateValue) -> Field:
-    """Describe a value of a template."""
+def template_field(name: str, value: templates.TemplateValue, variable_list: str = "") -> Field:
+    """Describe a value of a template. ``variable_list`` is the list of variables that it becomes, if any."""
     doc = f"{value.help[:1].upper()}{value.help[1:].rstrip('.')}."
+    if variable_list and looks_secret(variable_list):
+        return Field(name=name, control="entries", help=doc)
+    if variable_list:  # The template's own help shows the commas of a command line.
+        return Field(
+            name=name, control="list", help="Its variables, such as PORT=8000.", required=value.default is None
+        )
     if value.kind == "secret":
         return Field(name=name, control="secret", help=f"{doc} If it is empty, one is generated.")
     if looks_secret(name):

@@ -47,6 +47,7 @@ LIMITS: Final = Limits(connections=128, body_bytes=1 << 20, receive_s=20, send_s
 REQUESTS_MAX: Final = 20
 """Limit of concurrent requests. Each uses some of the connections that the service has for commands."""
 REQUESTS_PER_USER_MAX: Final = 12
+BROWSER_ID_LENGTH_MAX: Final = 64
 BACKLOG: Final = 256
 RECHECK_S: Final = 30
 """How often PAM rechecks that the account of a session may still be used."""
@@ -158,8 +159,18 @@ class Console:
             return self._unauthorized(refused.report.message)
         except ClusterError as error:
             return self._unauthorized(error.message)
-        token = self.sessions.issue(Grant(signed_in["session"], signed_in["who"], by_password=with_password))
+        browser = _browser_of(body)
+        if "ticket" in body or with_password:  # A new tab presents a certificate without the user's doing.
+            self._sign_out(self.sessions.take_all(browser), address)
+        grant = Grant(signed_in["session"], signed_in["who"], by_password=with_password, browser=browser)
+        token = self.sessions.issue(grant)
         return 200, {"ok": {"pass": token, "who": signed_in["who"], "role": signed_in["role"]}}
+
+    def _sign_out(self, grants: Sequence[Grant], address: str) -> None:
+        """End sessions in the service. Their tokens are gone already, so they are unusable even if that fails."""
+        for grant in grants:
+            with contextlib.suppress(CommandRefused, CommandFailed, ClusterError):
+                api.sign_out(self._settings["socket"], grant.id, address)
 
     def _by_link(self, ticket: str, address: str) -> Proof:
         if link := self.links.lookup(ticket, use_up=True):
@@ -204,26 +215,34 @@ class Console:
     def handle_request(self, token: str, address: str, request: Mapping[str, Any]) -> Answer:
         """Answer a request within a session."""
         session = self.sessions.lookup(token, use_up="leave" in request)
-        if session is None:
+        if "leave" in request:
+            own = [session] if session else []
+            self._sign_out([*own, *self.sessions.take_all(_browser_of(request))], address)
+        if session is None or "leave" in request:
             return self._unauthorized(SESSION_ENDED)
         self.used_s = time.monotonic()
         try:
             if session.by_password and self.used_s >= session.checked_s + RECHECK_S:
-                if is_still_allowed(session.who, address):
-                    session.checked_s = self.used_s
-                else:
-                    request = {"leave": self.sessions.lookup(token, use_up=True)}
+                if not is_still_allowed(session.who, address):
+                    self.sessions.lookup(token, use_up=True)
+                    self._sign_out([session], address)
+                    return self._unauthorized(SESSION_ENDED)
+                session.checked_s = self.used_s
             with self._slots.held_by(session.who):
                 answer = api.answer(self._settings["socket"], session.id, address, request)
         except (TimeoutError, TooManyAttempts):
             return 503, {"error": "Too many pages are open on this node; use another node."}
         except (CommandRefused, CommandFailed) as refused:
-            ended = refused.report.code == "session-ended" or "leave" in request
+            ended = refused.report.code == "session-ended"
             problem = {"error": refused.report.message, "code": refused.report.code}
             return self._unauthorized(SESSION_ENDED) if ended else (200, problem)
         except ClusterError as error:
             return 200, {"error": error.message}
-        return self._unauthorized(SESSION_ENDED) if "leave" in request else (200, {"ok": answer})
+        return 200, {"ok": answer}
+
+
+def _browser_of(body: Mapping[str, Any]) -> str:
+    return str(body.get("browser", ""))[:BROWSER_ID_LENGTH_MAX]
 
 
 def _response(status: int, content_type: str, body: bytes, *, close: bool = False) -> Response:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict
 from functools import cached_property
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.support.arguments import Shown
 from clussvc.model.properties import PROPERTIES, find_property
+from clussvc.model.security.mask import MASK
 from clussvc.model.user_input import units
 from cluster_cli.console.fields import Field, common_field, private_field
 from cluster_cli.session import Session
@@ -25,6 +27,25 @@ _SETTINGS: Final = {
     )
 }
 """The cluster's private properties whose numbers are not shown as they are."""
+
+
+def by_item(
+    values: Sequence[Mapping[str, Any]], based_on: Sequence[Shown], assigned: Collection[str]
+) -> list[Mapping[str, Any]]:
+    """Replace the change of a secret list, which shows nothing, with one for each item that the form has edited.
+
+    ``assigned`` has the names that get a value. The other items are removed.
+    """
+    rows: list[Mapping[str, Any]] = []
+    for change in values:
+        items = [shown for shown in based_on if shown.name.casefold().startswith(f"{change['name'].casefold()}.")]
+        if not items or MASK not in (change["old"], change["new"]):
+            rows.append(change)
+            continue
+        for item in items:
+            new = MASK if item.name.removeprefix(PRIVATE) in assigned else None
+            rows.append({**change, "name": item.name, "old": item.value, "new": new})
+    return rows
 
 
 def with_fields(session: Session, values: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient
 from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
+from clussvc.api.support.arguments import Shown
 from clussvc.api.support.roles import Role
 from clussvc.compat.win32 import Win32
 from clussvc.packages import guard
-from cluster_cli.console import conflicts
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.session import CommandFailed, Session, WhatIfStop
+
+_NOT_IN_BATCHES: Final = (api.cluster.set_quorum, api.cluster.set_witness, api.cluster.set_witness_store)
+"""The changes of quorum, which need a log entry of their own. Their values are compared just before."""
 
 
 def unknown_request() -> CommandFailed:
@@ -40,8 +43,6 @@ class PageSession(Session):
     def __init__(self, socket_path: str, session_id: str, address: str) -> None:
         super().__init__(socket_path=socket_path, json=True, linux=True, on_risk="proceed", print_warning=self.note)
         self._behalf = [session_id, address]
-        self.shown: conflicts.Shown = ()
-        """The values that the form showed."""
         self.only_collects = False
         """A dry run ends once its changes are collected."""
         self.risks: list[str] = []
@@ -68,8 +69,24 @@ class PageSession(Session):
             raise only_in_a_terminal()
         return super().call(query, fresh=fresh)
 
+    def base_on(self, shown: Sequence[Mapping[str, Any]]) -> None:
+        """Take the values that a form showed. Raises CommandRefused if someone else has changed one."""
+        self.based_on = [Shown(**value) for value in shown]
+        if self.based_on:
+            self.call(api.configuration.check_values([*self.based_on]), fresh=not self.whatif)
+
     def change(self, change: Change) -> None:
-        super().change(conflicts.with_expected_values(self.shown, change))
+        if self.based_on and not self.whatif and not change.is_a(*_NOT_IN_BATCHES):
+            self.change_many([change])
+        else:
+            super().change(change)
+
+    def change_many(self, changes: Sequence[Change]) -> None:
+        """Make the changes in one log entry with the comparison of the values that the form showed."""
+        if self.based_on and not self.whatif:
+            changes = [api.configuration.expect([*self.based_on]), *changes]
+            self.based_on = ()  # This change replaces them.
+        super().change_many(changes)
 
     def preview(self) -> Any:
         if self.only_collects:

@@ -22,6 +22,8 @@ class Grant:
     """The id of the session or link in the service."""
     who: str
     by_password: bool = False
+    browser: str = ""
+    """The random id that all tabs of the browser share."""
     checked_s: float = field(default_factory=time.monotonic)
     """When PAM last accepted the account."""
 
@@ -49,3 +51,9 @@ class TokenStore:
         with self._lock:
             found = self._known.pop(token, None) if use_up else self._known.get(token)
         return found[1] if found is not None and boottime_s() < found[0] else None
+
+    def take_all(self, browser: str) -> list[Grant]:
+        """Remove the tokens of a browser, and return their grants."""
+        with self._lock:
+            tokens = [token for token, (_, grant) in self._known.items() if browser and grant.browser == browser]
+            return [self._known.pop(token)[1] for token in tokens]

@@ -16,8 +16,8 @@ import itertools
 import re
 import secrets
 import tomllib
-from collections.abc import Callable, Collection, Iterator, Mapping
-from dataclasses import dataclass, field, fields
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -130,10 +130,19 @@ class Template:
     reset_connections: bool = False
     """Its addresses get ResetConnections=1 where the cluster's functional level allows that."""
 
-    def resources_for(self, group: str, given: Mapping[str, str], *, level: int = LEVEL_MAX) -> list[Change]:
+    @property
+    def variable_lists(self) -> dict[str, str]:
+        """The values that are lists of variables, each with the property that it becomes."""
+        optional = ((name, pattern) for part in self.resources for name, pattern in part.optional.items())
+        lists = {pattern: name for name, pattern in optional if name.casefold() in VARIABLE_LISTS}
+        return {value: lists[f"{{{value}}}"] for value in self.values if f"{{{value}}}" in lists}
+
+    def resources_for(
+        self, group: str, given: Mapping[str, str], *, level: int = LEVEL_MAX, lists: Sequence[Assigned] = ()
+    ) -> list[Change]:
         """Return the changes that fill the new group and create any additional groups, at this functional level.
 
-        Raises CommandFailed with a list of all problems in the values.
+        ``lists`` has those of the ``given`` values that came as separate items. Raises CommandFailed with all problems.
         """
         known = self._complete(group, self._with_mirror_as_disk(given))
         groups: list[Change] = []
@@ -150,7 +159,7 @@ class Template:
             resets = self.reset_connections and level >= 2 and one.part.type in (ADDRESS_KIND, "IPv6 Address")
             texts = {**one.part.private, RESET_CONNECTIONS: 1} if resets else one.part.private
             private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
-            private += _optional_properties(one)
+            private += _optional_properties(one, lists)
             common = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.common.items()]
             if known.get(_FENCING_VALUE) and _names_shared_disk(one.part.private):
                 common.append(_assigned("FencingRequired", known[_FENCING_VALUE]))
@@ -451,10 +460,13 @@ def _address_values(name: str, text: str) -> dict[str, str]:
     }
 
 
-def _optional_properties(resource: _Planned) -> Iterator[Assigned]:
+def _optional_properties(resource: _Planned, lists: Sequence[Assigned]) -> Iterator[Assigned]:
+    by_pattern = {f"{{{given.name.casefold()}}}": given for given in lists}
     for name, pattern in resource.part.optional.items():
         text = _substituted(pattern, resource.known)
-        if "\n" in text and name.casefold() in VARIABLE_LISTS:
+        if pattern in by_pattern:
+            yield replace(by_pattern[pattern], name=name)
+        elif "\n" in text and name.casefold() in VARIABLE_LISTS:
             yield from_environment_file(name, text)
         elif "\n" in text:  # It was read from a file, with one item on each line.
             yield Assigned(name=name, text=text, parts=tuple(text.splitlines()))

@@ -83,6 +83,8 @@ ARGUMENTS = {
     "ResourceType.owners": ("IP Address",),
     "Fence.agent": ("fence_apc",),
     "Fence.test": ("PDU",),
+    "Configuration.check_values": ([{"kind": "cluster", "name": "Parameters/Unset"}],),
+    "Configuration.secret_names": ("resource", "App"),
     "Configuration.suppose": ([api.group.offline("SQL")],),
     "EventStream.poll": (0, 500, 0),
     "EventStream.newest": (100,),

@@ -6,7 +6,6 @@ from dataclasses import replace
 
 from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.updates import Batch, ForcePrimary, MoveGroup, Update
 from clussvc.groups.data_comparison import needs_comparison
 from clussvc.groups.planning.hosting import Hosting
@@ -20,14 +19,6 @@ from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.replication.rules.exclusions import node_options
-
-
-def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
-    """Return the possible owners of a resource. For a primary, only those that may also run its replicas."""
-    nodes = sorted(config.nodes) if resource.possible_owners is None else list(resource.possible_owners)
-    for replica in replicas_of(config, resource)[:1]:
-        return [node for node in nodes if node in possible_nodes(config, replica.group)]
-    return nodes
 
 
 def force_refusal(config: Config, primary: Resource) -> Report | None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc import api
-from clussvc.admin import values
+from clussvc.admin import named_items, values
 from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import (
     AGENT,
@@ -427,7 +427,9 @@ class _Planner:
         for name, value in entry.items():
             one = _assigned(name, value, private=True)
             if one is None:
-                if name.casefold() in present:
+                list_name = named_items.list_of(info, name)
+                is_listed = list_name and named_items.has_item(present.get(list_name.casefold()), name)
+                if is_listed or name.casefold() in present:
                     yield name, None
                 continue
             marked, of_cluster = marked_names(self._config, item), isinstance(item, Config)

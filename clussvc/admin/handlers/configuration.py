@@ -26,14 +26,17 @@ from clussvc.admin.restore.steps import steps_of
 from clussvc.admin.restore.undo import CannotUndo, last_change, state_without
 from clussvc.admin.restore.undoable_operations import spans
 from clussvc.admin.roles import Caller, Role
+from clussvc.admin.views import shown_values
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.api.support import json_steps
+from clussvc.api.support.arguments import Shown
 from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.global_update.audit_trail import value_changes
+from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.undo_marks import undo_cause
-from clussvc.global_update.updates import AssignGroup, RecordUndo, Update
+from clussvc.global_update.updates import AssignGroup, Batch, ExpectValue, RecordUndo, Update
 from clussvc.groups.impact.values import Deletion, Impact
 from clussvc.model.config import Config
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection, ValueChange
@@ -77,6 +80,26 @@ class ConfigurationHandler(Handler):
     def suppose(self, changes: list[Change]) -> Preview:
         return self._previewer()._preview(changes, self.access)
 
+    @answers(api.configuration.check_values)
+    def check_values(self, shown: list[Shown]) -> None:
+        self._expectations(shown)
+
+    @makes(api.configuration.expect)
+    def expect(self, shown: list[Shown]) -> Update:
+        expectations = self._expectations(shown)
+        # Below their functional level, only this node compares the values, just before it proposes the batch.
+        allowed = tuple(update for update in expectations if allowed_at_level(self.config, update))
+        return Batch(updates=allowed, whole=bool(allowed))
+
+    def _expectations(self, shown: list[Shown]) -> list[ExpectValue]:
+        config = self.config
+        return [raise_if_refused(shown_values.expectation(config, one)) for one in shown]
+
+    @answers(api.configuration.secret_names)
+    def secret_names(self, kind: str, name: str = "") -> dict[str, list[str]]:
+        config = self.config
+        return shown_values.secret_names(config, raise_if_refused(shown_values.object_of(config, kind, name)))
+
     @answers(api.configuration.compare)
     def compare(
         self, document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
@@ -115,7 +138,8 @@ class ConfigurationHandler(Handler):
         previewer = self._previewer()
         changes, notes, events = previewer._changes_to_undo(cursor, resume=resume)
         undone = [each.record.message for each in events[:UNDONE_SHOWN_MAX]]
-        return {**self._difference(previewer, changes, notes, brief=resume, restores=True), "undone": undone}
+        difference = self._difference(previewer, changes, notes, brief=resume, restores=True)
+        return {**difference, "undone": undone, "undone_count": len(events)}
 
     @makes(api.configuration.undo)
     def undo(self, cursor: int, digest: str, resume: bool = False) -> DeferredUpdate:

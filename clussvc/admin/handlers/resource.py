@@ -17,7 +17,6 @@ from clussvc.admin.checks.promotion import (
     ban_refusal,
     force_refusal,
     force_update,
-    possible_owners,
     with_best_placement,
 )
 from clussvc.admin.checks.type_values import with_initial_values
@@ -38,7 +37,7 @@ from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.observed import observed
 from clussvc.global_update import updates
-from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.instances import possible_owners, resource_instances
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
 from clussvc.model.config import Resource

@@ -91,6 +91,7 @@ class Difference(TypedDict):
     impact: NotRequired[Encoded[Impact]]
     brief: NotRequired[bool]
     undone: NotRequired[list[str]]
+    undone_count: NotRequired[int]
 
 
 class Explained(TypedDict):

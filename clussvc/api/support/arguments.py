@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 
@@ -11,6 +11,8 @@ LAST_LINES_MAX: Final = 100_000
 """The limit of the argument ``lines`` of ``Resource.logs``."""
 AMOUNTS: Final = ("limits", "uses")
 """The lists of NAME=NUMBER, which a document may also give as a mapping."""
+LIST_FORMAT: Final = "multistring"
+"""The format of a list whose ``parts`` are exactly its items."""
 DOCUMENT_LIST: Final = "document-list"
 DOCUMENT_TEXT: Final = "document-text"
 """The formats of a document's lists and texts. Their meaning depends on the declaration, which only the service has."""
@@ -27,6 +29,19 @@ class Assigned:
     """The value as a list, for list properties."""
     format: str | None = None
     """The cluster.exe format, such as ``dword``, if one was given."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Shown:
+    """A value as a listing showed it to the user, on which an edit is based."""
+
+    kind: str
+    """``cluster``, ``node``, ``group``, ``resource``, ``fence`` or ``network``."""
+    object: str = ""
+    name: str
+    """Its name in the event history, such as ``Description``, ``Parameters/CommandLine`` or ``PreferredOwners``."""
+    value: Any = None
+    """None if it was not set. Secrets are masked, also an item such as ``Parameters/SecretEnvironment.KEY``."""
 
 
 def assigned(name: str, value: object) -> Assigned:

@@ -76,7 +76,8 @@ def _whole_target(config: Config, source: Source) -> Target:
         if config.level >= pruning.PRUNE_LEVEL and source.prune:
             deleted = pruning.unlisted_resources(config, groups)
     elif (resource := config.resource_named(source.resource)) is not None:
-        entry = {one.name: one for one in source.common} | {PARAMETERS: {one.name: one for one in source.private}}
+        private = dict.fromkeys(source.reset) | {one.name: one for one in source.private}
+        entry = {one.name: one for one in source.common} | {PARAMETERS: private}
         groups = {config.groups[resource.group].name: {RESOURCES: {resource.name: entry}}}
     elif (group := config.group_named(source.group)) is not None:
         running = as_running(config, config.resources_of(group.id))

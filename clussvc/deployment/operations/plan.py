@@ -6,12 +6,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.arguments import Assigned, Shown
 from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.operations import hooks, steps
 from clussvc.deployment.operations.state import DEPLOYMENT, DeploymentState, not_running
+from clussvc.deployment.requests import EDITS_LEVEL
 from clussvc.deployment.values import Hook
+from clussvc.model.reports import needs_level
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Action, Plan, Planner
@@ -44,9 +46,16 @@ def plan_properties(
     private: list[Assigned] | None = None,
     min_healthy_s: float | None = None,
     ready_timeout_s: float | None = None,
+    reset: list[str] | None = None,
+    based_on: list[Shown] | None = None,
 ) -> Plan:
     """Plan the deployment of properties of one resource."""
-    source = Source(resource=name, common=tuple(common or ()), private=tuple(private or ()))
+    if reset or based_on:
+        level = cluster.call(api.cluster.version())["level"]
+        if level < EDITS_LEVEL:
+            refusal = needs_level(EDITS_LEVEL, level)
+            raise Failed(refusal.status, refusal.message, refusal.code)
+    source = Source(resource=name, common=tuple(common or ()), private=tuple(private or ()), reset=tuple(reset or ()))
     return _plan(cluster, source, min_healthy_s, ready_timeout_s)
 
 

@@ -11,7 +11,7 @@ from enum import Enum, unique
 from typing import Any, Final
 
 from clussvc.api.requests import Plain
-from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.arguments import Assigned, Shown
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.operations.typed_state import StateStore, from_json, to_json
 
@@ -26,6 +26,8 @@ class Arguments:
     private: tuple[Assigned, ...] | None = None
     min_healthy_s: float | None = None
     ready_timeout_s: float | None = None
+    reset: tuple[str, ...] | None = None
+    based_on: tuple[Shown, ...] | None = None
 
 
 @unique

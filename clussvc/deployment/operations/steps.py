@@ -28,6 +28,10 @@ def store_revision(run: Run, _: None) -> None:
     """Store the new values. The instances keep the old ones, also if they restart."""
     state = DEPLOYMENT.load(run)
     if state.phase is Phase.PLANNED:
+        arguments = from_json(Arguments, run.arguments)
+        if arguments.based_on:  # The operation has locked the group, so they cannot change after this check.
+            own = [replace(shown, kind="resource", object=arguments.name) for shown in arguments.based_on]
+            run.call(api.configuration.check_values(own))
         stage = api.deployment.stage(_source(run, state), [*state.groups])
         DEPLOYMENT.change(run, stage, replace(state, phase=Phase.STORED))
 
@@ -105,7 +109,8 @@ def _source(run: Run, state: DeploymentState) -> Source:
         return Source(document=arguments.document)
     if run.current().kind == api.deployment.roll_back.name:
         return Source(group=arguments.name, revision=state.groups[0].restores)
-    return Source(resource=arguments.name, common=arguments.common or (), private=arguments.private or ())
+    common, private, reset = arguments.common or (), arguments.private or (), arguments.reset or ()
+    return Source(resource=arguments.name, common=common, private=private, reset=reset)
 
 
 def _record_untested(run: Run, group: str) -> None:

@@ -33,6 +33,7 @@ from clussvc.global_update.apply.outages import interruptions
 from clussvc.global_update.apply.outages.node import report_node_outage
 from clussvc.global_update.apply.quorum import access, change, timing, witness
 from clussvc.global_update.apply.replicas import sync_set
+from clussvc.global_update.expectations import expect_value
 from clussvc.global_update.result import Result
 from clussvc.global_update.stops import report_stops
 from clussvc.model.config import Config
@@ -111,6 +112,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.ReportInterfaces: networks.report_interfaces,
     updates.Rename: cluster.rename,
     updates.RecordUndo: cluster.record_undo,
+    updates.ExpectValue: expect_value,
     updates.SetLevel: cluster.set_level,
     updates.SetQuorum: change.set_quorum,
     updates.SetWitness: witness.set_witness,

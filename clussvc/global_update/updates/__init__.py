@@ -28,6 +28,7 @@ from clussvc.global_update.updates.cluster import (
     AddJoinToken,
     AdoptDefaults,
     CreateCluster,
+    ExpectValue,
     RecordUndo,
     Rename,
     SetClusterProperties,
@@ -169,6 +170,7 @@ Update = (
     | RotateKeys
     | RecordAudit
     | RecordUndo
+    | ExpectValue
     | SetCheckpoints
     | SaveCheckpoint
     | CreateCluster

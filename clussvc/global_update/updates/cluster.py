@@ -92,6 +92,17 @@ class RecordUndo:
     partial: bool = False
 
 
+@tagged("ExpectValue")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ExpectValue:
+    """Change nothing, but be refused unless a value has this digest. It is a precondition of an atomic batch."""
+
+    kind: str
+    subject: str
+    name: str
+    digest: str
+
+
 @tagged("AdoptDefaults")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdoptDefaults:

@@ -19,6 +19,8 @@ FILE_LISTS: Final = ("configfiles", "secretconfigfiles")
 """The lists whose items have names, in lower case. ``LIST.NAME`` addresses one item, and a document has a mapping."""
 SETTING_LISTS: Final = ("settings", "backupoptions", "backupsecrets", "sourceoptions", "sourcesecrets")
 """The lists of a server's parameters. ``LIST.NAME`` addresses one of them if the list has the syntax ``settings``."""
+HEADER_LISTS: Final = ("notifywebhookheaders",)
+"""The lists of HTTP headers, in which ``LIST.NAME`` addresses one header."""
 
 
 def reload_warning(request: object) -> str:
@@ -29,5 +31,5 @@ def reload_warning(request: object) -> str:
 def split_entry(name: str) -> tuple[str, str]:
     """Split ``Environment.PORT`` into the property and the item's name. The latter is empty for any other name."""
     list_name, _, key = name.partition(".")
-    has_named_items = list_name.casefold() in (*VARIABLE_LISTS, *FILE_LISTS, *SETTING_LISTS)
+    has_named_items = list_name.casefold() in (*VARIABLE_LISTS, *FILE_LISTS, *SETTING_LISTS, *HEADER_LISTS)
     return (list_name, key) if key and has_named_items else (name, "")

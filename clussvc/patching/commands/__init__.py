@@ -186,7 +186,7 @@ def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> 
     if not window and time_zone is None:
         return show(session)
     if [word.casefold() for word in window] == ["off"]:
-        _store(session, {"PatchSchedule": ""})
+        _store(session, {"PatchSchedule": ""} | ({} if time_zone is None else {"PatchTimeZone": time_zone}))
         return common.done("Patching is no longer scheduled.")
     require_level(session.cluster)
     stored = session.call(api.patch.status())["settings"]

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.compat.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
@@ -101,8 +101,9 @@ def create(
     values = properties.of_new_object("group", settings, secret, secret_files)
     if template:
         given = {one.name.casefold(): one.text for one in values.private}
+        lists = [one for one in values.private if one.format == LIST_FORMAT]
         values = values._replace(private=())
-        return group_creation.from_template(session, group, node, values, template, given, start=start)
+        return group_creation.from_template(session, group, node, values, template, given, start=start, lists=lists)
     if start:
         raise UsageError("--start needs --template, because an empty group has nothing to start.")
     # Without a template, an unknown name counts as a common property, so that the service refuses a typing mistake.

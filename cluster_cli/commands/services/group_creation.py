@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
@@ -42,6 +43,7 @@ def from_template(
     given: Mapping[str, str],
     *,
     start: bool = False,
+    lists: Sequence[Assigned] = (),
 ) -> Screen:
     """Create a group with a whole service. ``given`` has the template's values, which ``values.secret`` may name."""
     secrets = [given.get(secret.casefold(), "") for secret in values.secret]
@@ -49,7 +51,7 @@ def from_template(
         raise CommandFailed(
             Win32.INVALID_PARAMETER, f"Only values of the template can be secret: {', '.join(given)}.", "bad-argument"
         )
-    resources = secret_values.marked_by_value(_resources(session, name, template, given), secrets)
+    resources = secret_values.marked_by_value(_resources(session, name, template, given, lists), secrets)
     session.progress(f"Creating resource group '{name}'...\n")
     session.change_many([api.group.create(name, node), *resources, *_properties(name, values)])
     if start and session.whatif:
@@ -83,13 +85,15 @@ def _properties(name: str, values: Values) -> list[Change]:
     return changes + ([api.group.set_private(name, [*values.private], [])] if values.private else [])
 
 
-def _resources(session: Session, name: str, template_name: str, given: Mapping[str, str]) -> list[Change]:
+def _resources(
+    session: Session, name: str, template_name: str, given: Mapping[str, str], lists: Sequence[Assigned]
+) -> list[Change]:
     from cluster_cli import templates
     from cluster_cli.templates import former, level_1
 
     template, level = templates.find(template_name), session.level
     given = former.with_former_defaults(session, template, name, given)
-    changes = template.resources_for(name, given, level=level)
+    changes = template.resources_for(name, given, level=level, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
     if level < 2:

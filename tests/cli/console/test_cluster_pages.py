@@ -372,11 +372,13 @@ def test_patching_is_configured_and_started_and_its_output_stays_text(console, p
 
     press(page, "Edit the settings")
     page.get_by_label("Pre-update hook").fill("echo '<i>'")
+    press(page, "Review")
     expect_text(page, "cluster patch set --before", "dialog")
     confirm(page)
     expect(card(page, "Settings")).to_contain_text("echo '<i>'")
     press(page, "Edit the schedule")
     page.get_by_label("Window").fill("2099-01-04 02:00")
+    press(page, "Review")
     expect_text(page, "cluster patch schedule '2099", "dialog")
     confirm(page)
     expect(card(page, "Schedule")).to_contain_text("Sun 2099-01-04 02:00 UTC")

@@ -374,7 +374,10 @@ def test_notifications_are_set_up_and_tested(console, page):
     press(page, "Edit notifications")
     expect(page.get_by_label("NotifyMail", exact=True)).to_have_value("a@example.com\nb@example.com")
     page.locator("dialog summary").press("Enter")
-    page.get_by_label("NotifyWebhookHeaders", exact=True).fill("X-Key: abc\nAccept: a, b")
+    for name, value in (("X-Key", "abc"), ("Accept", "a, b")):
+        press(page, "Add to NotifyWebhookHeaders")
+        page.get_by_label("Name", exact=True).last.fill(name)
+        page.get_by_label("Value", exact=True).last.fill(value)
     save(page)
     config = console.access.config()
     assert config.setting("NotifyMailPassword") == "hunter2, or so"

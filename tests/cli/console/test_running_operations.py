@@ -52,7 +52,10 @@ def test_an_operation_is_shown_until_it_has_succeeded(console, restarting):
 
 def test_only_a_sufficient_role_can_cancel(context, console, restarting):
     page = restarting
-    with browser.console_page(context, console.link(Role.READ_ONLY)) as other:
+    with (
+        context.browser.new_context() as other_browser,
+        browser.console_page(other_browser, console.link(Role.READ_ONLY)) as other,
+    ):
         expect_text(other, "SQL Replicas", RUNNING)
         expect(other.get_by_role("button", name="Cancel operation 1")).to_have_count(0)
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING, Final
 
-from clussvc.admin.checks.promotion import possible_owners
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.compat.win32 import Win32
+from clussvc.global_update.instances import possible_owners
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource

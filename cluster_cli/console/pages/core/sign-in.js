@@ -2,7 +2,7 @@
 
 import { alarm, codeBlock, field, fill, form, h, submitButton } from "../widgets/index.js";
 import { send } from "./api.js";
-import { askOtherTabs, forgetSession, session, sessionStarted, startSession } from "./session.js";
+import { askOtherTabs, browserId, leaveInAllTabs, session, sessionStarted, startSession } from "./session.js";
 
 const TICKET = "#ticket=";
 const problem = h("div");
@@ -10,7 +10,7 @@ let shown = null;
 
 async function enter(proof) {
   const unreachable = { answer: { error: "This node does not answer." } };
-  const { answer } = await send("/enter", proof).catch(() => unreachable);
+  const { answer } = await send("/enter", { ...proof, browser: browserId() }).catch(() => unreachable);
   if (answer.ok) startSession(answer.ok);
   else if (!session()) showSignIn(answer);
 }
@@ -40,14 +40,13 @@ export async function signInAtStart() {
   removeEventListener("hashchange", onLink);
 }
 
-// Ends the session, and reloads the page so that none of its data stays in the tab.
+// Ends the sessions of all tabs.
 export async function signOut() {
-  const { answer } = await send("/ask", { leave: true }, { token: session()?.pass }).catch(() => ({
+  const request = { leave: true, browser: browserId() };
+  const { answer } = await send("/ask", request, { token: session()?.pass }).catch(() => ({
     answer: { error: "This node did not answer, so the session may still be valid; see 'cluster session list'." },
   }));
-  forgetSession();
-  sessionStorage.setItem("signed-out", JSON.stringify(answer));
-  location.reload();
+  leaveInAllTabs(answer);
 }
 
 function passwordForm() {

@@ -2,13 +2,19 @@
 
 import { capitalized } from "../core/format.js";
 import { checkbox, choice, field, fill, h, notice, propertyName } from "../widgets/index.js";
-import { displayed, fieldText, textOf } from "./values.js";
+import { Entries } from "./entries.js";
+import { MASK, displayed, fieldText, textOf } from "./values.js";
 
 const EXAMPLES = { ms: "30 s or 10 min", s: "30 s or 10 min", min: "2 h or -30 min", h: "6 h or 2 d" };
+const ON = ["1", "true", "yes", "on"];
+const LINE_BREAK = "⏎"; // It stands for a line break inside an item of a list.
 
 let listCount = 0;
 
-function inputFor(spec) {
+const lineOf = (item) => item.replace(/\r\n?|\n/g, LINE_BREAK);
+const itemsOf = (value) => (Array.isArray(value) ? value : []);
+
+function inputFor(spec, stored) {
   const placeholder = fieldText(spec, spec.default);
   const shared = { name: spec.name, spellcheck: "false", autocapitalize: "off", placeholder };
   switch (spec.unit || spec.unset ? "text" : spec.control) {
@@ -25,8 +31,14 @@ function inputFor(spec) {
     case "number":
       return h("input", shared, { pattern: "\\s*(-?\\d+|0[xX][0-9a-fA-F]+)\\s*", title: "A whole number" });
     default:
-      return h("input", shared, { autocomplete: "off" });
+      // A single-line input would drop the line breaks.
+      return textOf(stored).includes("\n") ? h("textarea.mono", shared) : h("input", shared, { autocomplete: "off" });
   }
+}
+
+// Returns the field for a value. `names` are those of the items of a secret list.
+export function controlFor(spec, stored = null, { label = propertyName(spec), names = [] } = {}) {
+  return spec.control === "entries" ? new Entries(spec, names, label) : new Control(spec, stored, label);
 }
 
 // One field of a form. `stored` is the value in the cluster, or null if it has none.
@@ -35,16 +47,31 @@ export class Control {
   unit = h("span.unit");
 
   constructor(spec, stored = null, label = propertyName(spec)) {
-    Object.assign(this, { spec, stored, input: inputFor(spec) });
+    Object.assign(this, { spec, stored, input: inputFor(spec, stored) });
     const { input } = this;
-    const help = [spec.help, spec.control === "list" && " One item on each line."];
+    const isList = spec.control === "list";
+    const help = [
+      spec.help,
+      isList && " One item on each line.",
+      isList && stored === MASK && " The list is secret, so what you enter replaces all its items.",
+    ];
     input.required = spec.required && stored === null && !["flag", "choice"].includes(spec.control);
-    if (spec.control === "secret" && stored !== null) input.placeholder = "Unchanged";
+    if (stored === MASK || (spec.control === "secret" && stored !== null)) input.placeholder = "Unchanged";
     if (spec.unit) input.addEventListener("input", () => this.showUnit());
     const described = help.some(Boolean) && help;
     const body = spec.control === "flag" ? checkbox(label, input, described) : field(label, this.box(), described);
     this.element = h("div", body, this.remark);
-    this.text = this.storedText;
+    this.showStored();
+  }
+
+  // The browser may normalise the text, so an edit is a difference from what the field then has.
+  showStored() {
+    const { input, storedText } = this;
+    if (input.options && ![...input.options].some((option) => option.value === storedText)) {
+      input.append(h("option", { value: storedText }, storedText));
+    }
+    this.text = storedText;
+    this.untouchedText = this.text;
   }
 
   box() {
@@ -69,9 +96,10 @@ export class Control {
   // The text that stands for the stored value. A stored secret is never sent to the browser.
   get storedText() {
     const { control, default: fallback } = this.spec;
-    if (control === "flag") return textOf(this.stored ?? fallback ?? 0);
+    if (control === "flag") return ON.includes(textOf(this.stored ?? fallback).toLowerCase()) ? "1" : "0";
     if (control === "choice") return textOf(this.stored ?? fallback ?? this.spec.choices[0][0]);
-    return control === "secret" ? "" : fieldText(this.spec, this.stored);
+    if (control === "secret" || this.stored === MASK) return "";
+    return Array.isArray(this.stored) ? this.stored.map(lineOf).join("\n") : fieldText(this.spec, this.stored);
   }
 
   get text() {
@@ -84,23 +112,42 @@ export class Control {
     if (this.spec.unit) this.showUnit();
   }
 
-  // What a command gets. Spaces around a text come from pasting; in a secret they may be meant.
+  // What a command gets: a text, or a list of them. Spaces around a text come from pasting; in a secret they may be meant.
   get value() {
+    if (this.spec.control === "list") return this.items();
     return this.spec.control === "secret" ? this.text : this.text.trim();
   }
 
-  get edited() {
-    // A single-line input drops line breaks, which must not count as an edit.
-    return this.text !== (this.spec.control === "list" ? this.storedText : this.storedText.replace(/[\r\n]/g, ""));
+  // One line is one item. A line that was not touched gives exactly the stored item.
+  items() {
+    const stored = new Map(itemsOf(this.stored).map((item) => [lineOf(item), item]));
+    const hasBreaks = [...stored].some(([line, item]) => line !== item);
+    const typed = (line) => (hasBreaks ? line.trim().replaceAll(LINE_BREAK, "\n") : line.trim());
+    return this.text.split("\n").map((line) => stored.get(line) ?? typed(line)).filter(Boolean);
   }
 
-  // Takes over a value that someone else has stored meanwhile. What the user typed stays.
+  get edited() {
+    return this.text !== this.untouchedText;
+  }
+
+  // Returns [{ name, value, before }] for what was edited. The value is null if the field was emptied.
+  changes() {
+    const { spec, value, stored } = this;
+    return this.edited ? [{ name: spec.name, value: value.length ? value : null, before: stored }] : [];
+  }
+
+  // Takes over a value that someone else has stored meanwhile. What the user typed stays, and lists are merged.
   rebase(stored) {
     if (JSON.stringify(stored) === JSON.stringify(this.stored)) return;
-    const { edited } = this;
+    const { edited, text } = this;
+    const [before, now] = [this.stored, stored].map((value) => itemsOf(value).map(lineOf));
     this.stored = stored;
-    if (!edited) this.text = this.storedText;
-    else fill(this.remark, notice("warn", "Changed by someone else to: ", h("code", displayed(this.spec, stored))));
+    this.showStored();
+    if (!edited) return;
+    const kept = text.split("\n").filter((line) => now.includes(line) || !before.includes(line));
+    const added = now.filter((line) => !before.includes(line) && !kept.includes(line));
+    this.text = [...kept, ...added].join("\n");
+    fill(this.remark, notice("warn", "Changed by someone else to: ", h("code", displayed(this.spec, stored))));
   }
 }
 

@@ -7,7 +7,7 @@ import {
 // load() returns the form:
 //   content      its fields
 //   commands()   the commands that make the change; none if nothing was edited
-//   unchanged()  the values that the change relies on (optional; see console/conflicts.py)
+//   unchanged()  the values that the change relies on (optional; see shown() in values.js)
 //   rebase()     reloads those values after someone else has changed them, and keeps what was typed
 // `options` are passed to confirm().
 export async function openEditor(title, load, options = {}) {

@@ -1,7 +1,6 @@
 // Additional properties, for types that accept any name: the parameters of scripts and OCF agents.
 
 import { button, checkbox, field, h } from "../widgets/index.js";
-import { assignment } from "./values.js";
 
 function extraRow(removed) {
   const name = h("input", { required: true, pattern: "[^=\\s\\-\\/][^=]*", title: "A name without '='" });
@@ -25,8 +24,7 @@ export function extraProperties() {
   const valueOf = ({ secret, value }) => (secret.checked ? value.value : value.value.trim());
   return {
     element: h("div", list, h("p", button("Add parameter", add, { icon: "plus" }))),
-    names: () => [...rows].map(nameOf),
-    assignments: () => [...rows].map((row) => assignment({ name: nameOf(row) }, valueOf(row))),
+    changes: () => [...rows].map((row) => ({ name: nameOf(row), value: valueOf(row) })),
     secrets: () => [...rows].filter((row) => row.secret.checked).map(nameOf),
   };
 }

@@ -2,33 +2,25 @@
 
 import { commandOn, post, query } from "../core/api.js";
 import { alarm, choice, field, fill, h } from "../widgets/index.js";
-import { Control, arranged } from "./controls.js";
+import { arranged, controlFor } from "./controls.js";
 import { openEditor } from "./editor.js";
 import { extraProperties } from "./extras.js";
 import { selection } from "./selection.js";
-import { assignment, privateSettings } from "./values.js";
+import { settingsOf } from "./values.js";
 
 async function typeForm({ name, description, extensible, required_dependencies: required }) {
-  const controls = (await post({ fields: ["type", name] })).map((spec) => new Control(spec));
+  const controls = (await post({ fields: ["type", name] })).map((spec) => controlFor(spec));
   const extras = extensible ? extraProperties() : null;
   const needs = required.length > 0 && ` It must depend on: ${required.join(", ")}.`;
   return {
     element: h("div", h("p.muted", description, needs), arranged(controls), extras?.element),
-    values(commonSpecs) {
-      const set = controls.filter((each) => each.edited).map((each) => assignment(each.spec, each.value));
-      set.push(...(extras?.assignments() ?? []));
-      return { ...privateSettings(set, commonSpecs), secret: extras?.secrets() };
-    },
+    values: () => ({ parameter: settingsOf([...controls, extras].filter(Boolean)), secret: extras?.secrets() }),
   };
 }
 
 export function addResource(group) {
   const load = async () => {
-    const [types, { resources }, commonSpecs] = await Promise.all([
-      post({ fields: ["types"] }),
-      query("Group", "health", group),
-      post({ fields: ["resource"] }),
-    ]);
+    const [types, { resources }] = await Promise.all([post({ fields: ["types"] }), query("Group", "health", group)]);
     const [name, settings] = [h("input", { required: true, autocomplete: "off" }), h("div")];
     const isFree = (alias) => !types.some((each) => each.name.toLowerCase() === alias.toLowerCase());
     const type = choice(types.map((each) => each.aliases?.find(isFree) ?? each.name), types.find((each) => each.proposed)?.name);
@@ -51,7 +43,7 @@ export function addResource(group) {
     return {
       content: [field("Resource name", name), field("Type", type), settings, resources.length > 0 && providers.element],
       commands: () => [
-        step("create", { group, type: type.value, ...forms.get(type.value)?.values(commonSpecs) }),
+        step("create", { group, type: type.value, ...forms.get(type.value)?.values() }),
         ...providers.selected().map((provider) => step("add-dependency", { provider })),
       ],
     };

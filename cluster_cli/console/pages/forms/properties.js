@@ -2,12 +2,15 @@
 
 import { commandOn, post, query } from "../core/api.js";
 import { capitalized } from "../core/format.js";
-import { Control, arranged } from "./controls.js";
+import { arranged, controlFor } from "./controls.js";
 import { openEditor } from "./editor.js";
 import { extraProperties } from "./extras.js";
-import { assignment, undeclared } from "./values.js";
+import { MASK, PRIVATE, settingsOf, shown, undeclared } from "./values.js";
 
-const valueIn = (lines, name) => lines.find((each) => each.name === name)?.value ?? null;
+// Names are stored as they were typed, and their case does not matter.
+const lineOf = (lines, name) =>
+  lines.find((each) => each.name === name) ?? lines.find((each) => each.name.toLowerCase() === name.toLowerCase());
+const valueIn = (lines, name) => lineOf(lines, name)?.value ?? null;
 
 // Returns { ask, specs, lines }: the query for the values, the descriptions of the fields, and the stored values.
 export async function loadCommon(kind, name) {
@@ -23,30 +26,51 @@ export async function loadPrivate(name, type) {
   return { ask, specs: [...declared, ...others.map(undeclared)], lines };
 }
 
-// A field that was emptied is reset to its default.
-export function propertyForm({ ask, specs, lines }, extras = null) {
-  const [object, method, name] = ask;
-  const step = (verb, values) =>
-    commandOn(object.toLowerCase(), name, verb, { ...values, private: method === "private" });
-  const controls = specs.map((spec) => new Control(spec, valueIn(lines, spec.name)));
-  const edited = () => controls.filter((each) => each.edited);
+// A secret is never shown in a field, so that its mask cannot be saved. `names` are those of a secret list's items.
+function hidden(spec, line, names) {
+  if (line?.value !== MASK) return spec;
+  if (names) return { ...spec, control: "entries" };
+  return { ...spec, control: line.kind === "M" ? "list" : "secret", unit: "", unset: "" };
+}
+
+// The controls for the properties of one object, with what was edited in them and what that is based on.
+export async function propertyControls({ ask, specs, lines }, extras = null) {
+  const [object, method, name = ""] = ask;
+  const [kind, prefix] = [object.toLowerCase(), method === "private" ? PRIVATE : ""];
+  const loadNames = () => (prefix ? query("Configuration", "secret_names", kind, name) : {});
+  const namesOf = (spec) => secretNames[lineOf(lines, spec.name)?.name];
+  let secretNames = await loadNames();
+  const controls = specs.map((spec) => {
+    const fitting = hidden(spec, lineOf(lines, spec.name), namesOf(spec));
+    return controlFor(fitting, valueIn(lines, spec.name), { label: spec.caption, names: namesOf(spec) });
+  });
+  const parts = [...controls, extras].filter(Boolean);
+  const changes = () => parts.flatMap((part) => part.changes());
+  const basis = (property, before = valueIn(lines, property)) => shown(kind, name, prefix + property, before);
   return {
-    content: [arranged(controls), extras?.element],
-    commands() {
-      const reset = edited().filter((each) => each.value === "").map((each) => each.spec.name);
-      const set = edited().filter((each) => each.value !== "").map((each) => assignment(each.spec, each.value));
-      set.push(...(extras?.assignments() ?? []));
-      return [
-        set.length > 0 && step("set", { settings: set, secret: extras?.secrets() }),
-        reset.length > 0 && step("unset", { property: reset }),
-      ].filter(Boolean);
-    },
-    unchanged: () => edited().map(({ spec, stored }) => ({ ask, name: spec.name, value: stored })),
+    controls,
+    basis,
+    settings: () => settingsOf(parts),
+    emptied: () => changes().filter(({ value }) => value === null).map((change) => change.name),
+    unchanged: () => changes().map((change) => basis(change.name, change.before)),
     async rebase() {
-      const present = await query(...ask);
-      for (const each of controls) each.rebase(valueIn(present, each.spec.name));
+      [lines, secretNames] = await Promise.all([query(...ask), loadNames()]);
+      for (const control of controls) control.rebase(valueIn(lines, control.spec.name), namesOf(control.spec));
     },
   };
+}
+
+// A field that was emptied is reset to its default.
+export async function propertyForm(loaded, extras = null) {
+  const [object, method, name] = loaded.ask;
+  const step = (verb, values) =>
+    commandOn(object.toLowerCase(), name, verb, { ...values, private: method === "private" });
+  const { controls, settings, emptied, unchanged, rebase } = await propertyControls(loaded, extras);
+  const commands = () => [
+    settings().length > 0 && step("set", { settings: settings(), secret: extras?.secrets() }),
+    emptied().length > 0 && step("unset", { property: emptied() }),
+  ].filter(Boolean);
+  return { content: [arranged(controls), extras?.element], commands, unchanged, rebase };
 }
 
 export function editProperties(kind, name = "") {

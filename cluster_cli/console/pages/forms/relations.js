@@ -4,19 +4,24 @@ import { commandOn, query } from "../core/api.js";
 import { field, h } from "../widgets/index.js";
 import { openEditor } from "./editor.js";
 import { selection } from "./selection.js";
+import { shown } from "./values.js";
 
 const namesOf = (answer) => answer.map((each) => each.name ?? each);
 const nodeNames = async () => namesOf(await query("Node", "status"));
 const without = (names, others) => names.filter((each) => !others.includes(each));
 
+// The name of the value that each query lists.
+const VALUES = { "Group.owners": "PreferredOwners", "Resource.owners": "PossibleOwners", "Resource.dependencies": "Dependencies" };
+
 // A form for a list of names. commandsFor(wanted, stored) returns the commands.
 async function listForm(ask, legend, candidates, commandsFor, options) {
+  const [object, method, name] = ask;
   let stored = namesOf(await query(...ask));
   const { element, selected, select } = selection(legend, candidates, stored, options);
   return {
     content: [element],
     commands: () => commandsFor(selected(), stored),
-    unchanged: () => [{ ask, name: null, value: stored }],
+    unchanged: () => [shown(object.toLowerCase(), name, VALUES[`${object}.${method}`], stored)],
     async rebase() {
       // Take over what the other person added or removed, so that saving does not revert it.
       const before = stored;
@@ -70,7 +75,12 @@ export function editDependencies(resource, group) {
     const advice = "Such as [Disk] and ([IP 1] or [IP 2]). If you change it, it replaces the selection above.";
     const alternatives = [h("summary", "Alternatives"), field("Dependency expression", expression, advice)];
     made.content.push(h("details", { open: Boolean(status.alternatives) }, alternatives));
-    return made;
+    const basis = () => shown("resource", resource, "Alternatives", expression.defaultValue || null);
+    const rebase = async () => {
+      const [[present]] = await Promise.all([query("Resource", "status", resource), made.rebase()]);
+      expression.defaultValue = present.alternatives ?? ""; // This also replaces a text that was not edited.
+    };
+    return { ...made, unchanged: () => [...made.unchanged(), basis()], rebase };
   };
   return openEditor(`Dependencies of ${resource}`, load);
 }

@@ -3,6 +3,7 @@
 import { capitalized, exactly } from "../core/format.js";
 
 export const MASK = "***";
+export const PRIVATE = "Parameters/";
 const UNSET = 4_294_967_295;
 
 // A list has one item on each line.
@@ -19,23 +20,19 @@ export function fieldText({ unit, unset, signed }, value) {
   return exactly(signed ? Number(text) | 0 : Number(text), unit);
 }
 
-// Returns the setting NAME=VALUE for the text of a field.
-export function assignment({ name, control }, text) {
-  if (control !== "list") return `${name}=${text}`;
-  const items = text.split("\n").map((each) => each.trim()).filter(Boolean);
-  return `${name}=${items.map((each) => (each.includes(",") && !each.includes('"') ? `"${each}"` : each)).join(",")}`;
+// The settings of a command for what was entered into these controls; see console/calls.py.
+export function settingsOf(controls) {
+  const changes = controls.flatMap((control) => control.changes());
+  return changes.filter(({ value }) => value !== null).map(({ name, value }) => ({ name, value }));
 }
 
-// Sorts the private settings of a new object. One that has the name of a common property needs the option --parameter.
-export function privateSettings(assignments, commonSpecs) {
-  const isCommon = (text) => commonSpecs.some(({ name }) => text.toLowerCase().startsWith(`${name.toLowerCase()}=`));
-  return { settings: assignments.filter((text) => !isCommon(text)), parameter: assignments.filter(isCommon) };
-}
+// A value that a form showed. The service refuses the form's change if it is no longer the same.
+export const shown = (kind, object, name, value) => ({ kind, object, name, value });
 
 // Formats a value for reading.
 export function displayed(spec, value) {
   const text = textOf(value);
-  if (spec.control === "secret") return text ? "Hidden" : "Not set";
+  if (["secret", "entries"].includes(spec.control)) return text ? "Hidden" : "Not set";
   if (spec.control === "flag") return text === "1" ? "On" : "Off";
   if (spec.control === "choice") return spec.choices.find(([each]) => String(each) === text)?.[1] ?? text;
   if (text === "" || (text === "-1" && spec.default === -1)) return capitalized(spec.unset || "not set");

@@ -14,6 +14,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from clussvc.global_update.apply.entry import Applied, apply
+from clussvc.global_update.expectations import digest_of
 from clussvc.global_update.instances import with_instances
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
@@ -47,6 +48,7 @@ from clussvc.global_update.updates import (
     EndedSuspension,
     EndWaits,
     EvictNode,
+    ExpectValue,
     FailResource,
     FencingFailed,
     ForcePrimary,
@@ -234,6 +236,13 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(AddDependency, resource=RESOURCES, provider=RESOURCES),
     st.builds(SetAlternatives, resource=RESOURCES, sets=st.tuples(st.tuples(RESOURCES), st.tuples(RESOURCES))),
     st.builds(RemoveDependency, resource=RESOURCES, provider=RESOURCES),
+    st.builds(
+        ExpectValue,
+        kind=st.sampled_from(["cluster", "group", "other"]),
+        subject=st.just(""),
+        name=st.sampled_from(["Description", "Parameters/Unset"]),
+        digest=st.just(digest_of(None)),
+    ),
     st.builds(RecordUndo, event=st.just(7_000), partial=st.booleans()),
     st.builds(SetAllOwners, resource=RESOURCES, listed=st.booleans()),
     st.builds(AddPossibleOwner, resource=RESOURCES, node=NODES),

@@ -4,7 +4,7 @@ import { commandOn, post, query } from "../../core/api.js";
 import { Control, arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
 import { editPrivateProperties } from "../../forms/properties.js";
-import { assignment, privateSettings } from "../../forms/values.js";
+import { settingsOf } from "../../forms/values.js";
 import { alarm, choice, field, fill, h } from "../../widgets/index.js";
 
 const FIRST_AGENT = "fence_ipmilan";
@@ -25,10 +25,6 @@ function specsOf({ parameters }) {
   const usual = hasPlugs ? [...USUAL, "plug"] : USUAL;
   const rank = ({ name }) => (usual.includes(name) ? usual.indexOf(name) : usual.length);
   return parameters.map((each) => specOf(each, usual)).sort((one, other) => rank(one) - rank(other));
-}
-
-function assignments(controls) {
-  return controls.filter((each) => each.edited).map((each) => assignment(each.spec, each.value));
 }
 
 async function agentForm(agent) {
@@ -77,8 +73,7 @@ export function addFenceDevice(nodes, firstNode) {
         h("details", h("summary", "Action, order and timeout"), policies.map((each) => each.element)),
       ],
       commands() {
-        const { settings, parameter } = privateSettings(assignments(agent.controls()), common);
-        const values = { settings: [...assignments(policies), ...settings], parameter };
+        const values = { settings: settingsOf(policies), parameter: settingsOf(agent.controls()) };
         return [commandOn("fence", name.value.trim(), "create", { ...values, node: node.value, agent: agent.name() })];
       },
     };

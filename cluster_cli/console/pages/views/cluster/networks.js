@@ -5,6 +5,7 @@ import { capitalized } from "../../core/format.js";
 import { openEditor } from "../../forms/editor.js";
 import { editPrivateProperties, editProperties } from "../../forms/properties.js";
 import { selection } from "../../forms/selection.js";
+import { shown } from "../../forms/values.js";
 import {
   badge, button, card, cardWith, confirm, facts, field, h, joined, nodeLink, pageHeader, patch, show, table,
 } from "../../widgets/index.js";
@@ -37,7 +38,7 @@ function editPriorities() {
       content: [element],
       commands: () =>
         String(selected()) === String(stored) ? [] : [command("network set-priority", { network: selected() })],
-      unchanged: () => [{ ask, name: null, value: stored }],
+      unchanged: () => [shown("cluster", "", "NetworkPriorities", stored)],
     };
   });
 }

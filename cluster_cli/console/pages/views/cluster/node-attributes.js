@@ -1,32 +1,42 @@
 // The attributes of a node, and the form that sets or deletes one.
 
-import { commandOn } from "../../core/api.js";
+import { commandOn, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { openEditor } from "../../forms/editor.js";
+import { shown } from "../../forms/values.js";
 import { checkbox, field, h, table } from "../../widgets/index.js";
 import { editableCard } from "../groups/details.js";
 
 function editAttribute(node) {
   const load = async () => {
+    let stored = await query("Node", "attributes", node);
     const name = h("input.mono", { autocomplete: "off", required: true, pattern: "[^=]+" });
     const [value, transient] = [h("input.mono", { autocomplete: "off" }), h("input")];
     const commands = () => {
       const key = name.value.trim();
-      const [verb, values] = value.value ? ["set", { setting: `${key}=${value.value}` }] : ["delete", { name: key }];
+      const setting = { name: key, value: value.value };
+      const [verb, values] = value.value ? ["set", { setting }] : ["delete", { name: key }];
       return key ? [commandOn("node", node, `${verb}-attribute`, { ...values, transient: transient.checked })] : [];
     };
+    const unchanged = () => {
+      const [prefix, lifetime] = transient.checked ? ["TransientAttributes/", "transient"] : ["Attributes/", "permanent"];
+      const key = name.value.trim();
+      const before = stored.find((each) => each.name.toLowerCase() === key.toLowerCase() && each.lifetime === lifetime);
+      return [shown("node", node, prefix + (before?.name ?? key), before?.value ?? null)];
+    };
+    const rebase = async () => (stored = await query("Node", "attributes", node));
     const content = [
       field("Name", name),
       field("Value", value, "If it is empty, the attribute is deleted."),
       checkbox("Transient", transient, "The attribute lasts until the node goes down."),
     ];
-    return { content, commands };
+    return { content, commands, unchanged, rebase };
   };
   return openEditor(`Change an attribute of ${node}`, load, { done: "The attribute was changed" });
 }
 
 export function attributesCard(node, attributes) {
   const rows = attributes.map(({ name, value, lifetime }) => [name, h("span.lines", value), capitalized(lifetime)]);
-  const shown = table(["Name", "Value", "Lifetime"], rows, { empty: "No attributes are set." });
-  return editableCard("Attributes", () => editAttribute(node), shown);
+  const list = table(["Name", "Value", "Lifetime"], rows, { empty: "No attributes are set." });
+  return editableCard("Attributes", () => editAttribute(node), list);
 }

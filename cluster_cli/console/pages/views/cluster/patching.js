@@ -2,9 +2,11 @@
 
 import { command, may, query } from "../../core/api.js";
 import { capitalized, duration } from "../../core/format.js";
+import { openEditor } from "../../forms/editor.js";
+import { propertyControls } from "../../forms/properties.js";
+import { undeclared } from "../../forms/values.js";
 import {
-  action, badge, button, card, cardWith, choice, confirm, facts, field, h, joined, link, moment, nodeLink, notice,
-  pageHeader, patch, show, table,
+  action, badge, button, card, cardWith, facts, h, joined, link, moment, nodeLink, notice, pageHeader, patch, show, table,
 } from "../../widgets/index.js";
 
 const TONES = { running: "info", succeeded: "good", patched: "good", "up to date": "good", failed: "bad" };
@@ -18,33 +20,50 @@ const SETTINGS = [
   ["reboot-timeout", "PatchRebootTimeout", "Limit of a reboot"],
   ["health-timeout", "PatchHealthTimeout", "Limit of a drain, and for replicas to catch up"],
 ];
+const SCHEDULE = [
+  ["window", "PatchSchedule", "Window", "Such as Sun 02:00-05:00, second Tue 22:00-04:00 or 2027-01-16 02:00-05:00. Empty: none."],
+  ["time-zone", "PatchTimeZone", "Time zone", "Such as Europe/Berlin."],
+];
+const REBOOT = { control: "choice", choices: ["if-needed", "always", "never"].map((each) => [each, each]) };
 
 const outcomeBadge = (outcome) => badge(capitalized(outcome), TONES[outcome] ?? "idle");
 const edit = (subject, open) => may("administrator") && button("Edit", open, { icon: "edit", subject });
 
+// Returns the form for some of the settings. values() has the options of those that were edited.
+async function settingsForm(fields, effective) {
+  const ask = ["Cluster", "private"];
+  const lines = await query(...ask);
+  const specOf = ([, name, caption, help = ""]) => {
+    const isStored = lines.some((line) => line.name.toLowerCase() === name.toLowerCase());
+    const spec = { ...undeclared({ name }), caption, help, default: isStored ? null : effective[name] };
+    return name === "PatchReboot" ? { ...spec, ...REBOOT } : spec;
+  };
+  const made = await propertyControls({ ask, specs: fields.map(specOf), lines });
+  const options = made.controls.map((control, at) => [fields[at][0], control]);
+  const edited = () => options.filter(([, control]) => control.edited);
+  const values = () => Object.fromEntries(edited().map(([option, control]) => [option, control.value]));
+  const commandsFor = (words, given) => (edited().length ? [command(words, given)] : []);
+  return { ...made, content: made.controls.map((control) => control.element), values, commandsFor };
+}
+
 function editSettings(settings, then) {
-  const inputOf = (option, value) =>
-    option === "reboot" ? choice(["if-needed", "always", "never"], value) : h("input", { value });
-  const inputs = SETTINGS.map(([option, name]) => inputOf(option, settings[name]));
-  // Only changed values are sent, because a secret in a command is shown masked.
-  const changed = () =>
-    SETTINGS.flatMap(([option, name], at) => (inputs[at].value === settings[name] ? [] : [[option, inputs[at].value]]));
-  confirm("Patch settings", () => command("patch set", { reboot: settings.PatchReboot, ...Object.fromEntries(changed()) }), {
-    inputs: SETTINGS.map(([, , label, help], at) => field(label, inputs[at], help)),
-    then,
-  });
+  const load = async () => {
+    const made = await settingsForm(SETTINGS, settings);
+    return { ...made, commands: () => made.commandsFor("patch set", made.values()) };
+  };
+  openEditor("Patch settings", load, { then });
 }
 
 function editSchedule(settings, then) {
-  const when = h("input", { value: settings.PatchSchedule });
-  const zone = h("input", { value: settings.PatchTimeZone, required: true });
-  confirm("Patch schedule", () => command("patch schedule", { window: when.value || "off", "time-zone": zone.value }), {
-    inputs: [
-      field("Window", when, "Such as Sun 02:00-05:00, second Tue 22:00-04:00 or 2027-01-16 02:00-05:00. Empty: none."),
-      field("Time zone", zone, "Such as Europe/Berlin."),
-    ],
-    then,
-  });
+  const load = async () => {
+    const made = await settingsForm(SCHEDULE, settings);
+    const [when] = made.controls;
+    const values = () => ({ ...made.values(), ...(when.value ? {} : { window: "off" }) });
+    // A window means something only in its time zone, so a change of either is based on both.
+    const unchanged = () => SCHEDULE.map(([, name]) => made.basis(name));
+    return { ...made, unchanged, commands: () => made.commandsFor("patch schedule", values()) };
+  };
+  openEditor("Patch schedule", load, { then });
 }
 
 function packagesOf({ packages, package_count: count }) {

@@ -2,6 +2,7 @@
 
 import { command } from "../../core/api.js";
 import { openEditor } from "../../forms/editor.js";
+import { shown } from "../../forms/values.js";
 import { choice, field, fill, h } from "../../widgets/index.js";
 
 // The key in MODES for a quorum type of the health report, such as "majority node set".
@@ -13,6 +14,7 @@ export const MODES = {
   disk: ["Quorum disk", "The node that holds a shared disk has quorum, even if it is the last node."],
   local: ["Local quorum", "A single node keeps the configuration on its own disk. No other node can join."],
 };
+const KINDS = { majority: "majority node set", disk: "quorum disk", local: "local quorum" };
 
 const DISK_HELP = `A device, a file on a share, or iscsi://HOST/TARGET/LUN. If it is empty, a suitable disk is chosen.
   A disk that holds data is refused; it can be overwritten only in a terminal, with --erase.`;
@@ -36,7 +38,8 @@ export function changeMode(present) {
       if (place) return [command("quorum set", { kind: "disk", path: place })];
       return mode.value === present ? [] : [command("quorum set", { kind: mode.value })];
     };
-    return { content: [field("Mode", mode), help, disk], commands };
+    const unchanged = () => [shown("cluster", "", "QuorumKind", KINDS[present])];
+    return { content: [field("Mode", mode), help, disk], commands, unchanged };
   };
   return openEditor("Change the quorum mode", load, { done: "The quorum change was accepted" });
 }
@@ -53,7 +56,7 @@ export function changeWitness(present) {
       return [command("quorum set-witness", { location: place, "credential-file": file })];
     };
     const content = [field("Witness location", path, WITNESS_HELP), field("Credential", credential, CREDENTIAL_HELP)];
-    return { content, commands };
+    return { content, commands, unchanged: () => [shown("cluster", "", "Witness", present)] };
   };
   return openEditor("Change the witness", load, { done: "The witness was changed" });
 }

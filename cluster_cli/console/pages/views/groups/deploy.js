@@ -2,10 +2,9 @@
 
 import { command, may } from "../../core/api.js";
 import { bytes } from "../../core/format.js";
-import { Control, arranged } from "../../forms/controls.js";
+import { arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
-import { loadPrivate } from "../../forms/properties.js";
-import { assignment } from "../../forms/values.js";
+import { loadPrivate, propertyControls } from "../../forms/properties.js";
 import { alarm, button, checkbox, field, fill, h } from "../../widgets/index.js";
 
 const FILE_BYTES_MAX = 730 << 10; // The console accepts requests of up to 1 MiB.
@@ -73,13 +72,10 @@ export function deployButton() {
 
 export function deploySettings(resource, type) {
   async function load() {
-    const { specs, lines } = await loadPrivate(resource, type);
-    const controls = specs.map((spec) => new Control(spec, lines.find((line) => line.name === spec.name)?.value));
-    function commands() {
-      const settings = controls.filter((control) => control.edited).map(({ spec, value }) => assignment(spec, value));
-      return settings.length ? [command("deploy set", { resource, settings })] : [];
-    }
-    return { content: arranged(controls), commands };
+    const { controls, settings, emptied, unchanged, rebase } = await propertyControls(await loadPrivate(resource, type));
+    const call = () => command("deploy set", { resource, settings: settings(), unset: emptied() });
+    const commands = () => (controls.some((control) => control.edited) ? [call()] : []);
+    return { content: arranged(controls), commands, unchanged, rebase };
   }
   return openEditor(`Deploy settings of ${resource}`, load, OPTIONS);
 }

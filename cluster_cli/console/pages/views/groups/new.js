@@ -2,7 +2,7 @@
 
 import { commandOn, may, post } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
-import { Control, arranged } from "../../forms/controls.js";
+import { arranged, controlFor } from "../../forms/controls.js";
 import {
   card, confirm, field, form, h, hrefOf, notice, pageHeader, row, show, submitButton,
 } from "../../widgets/index.js";
@@ -26,7 +26,7 @@ function newGroupForm(templates) {
     const typed = controlsOf.get(template)?.filter((each) => each.edited) ?? [];
     template = chosen;
     if (!controlsOf.has(chosen)) {
-      controlsOf.set(chosen, chosen.fields.map((spec) => new Control(spec, null, capitalized(spec.name))));
+      controlsOf.set(chosen, chosen.fields.map((spec) => controlFor(spec, null, { label: capitalized(spec.name) })));
     }
     const address = (controls) => controls.find((each) => each.spec.name === "address");
     if (address(typed) && address(controlsOf.get(chosen))) address(controlsOf.get(chosen)).text = address(typed).text;
@@ -36,7 +36,7 @@ function newGroupForm(templates) {
   function review() {
     const group = name.value.trim();
     const given = controlsOf.get(template).filter((each) => each.edited);
-    const settings = given.map((each) => `${each.spec.name}=${each.value}`);
+    const settings = given.map((each) => ({ name: each.spec.name, value: each.value }));
     const call = commandOn("group", group, "create", { settings, template: template.name || null });
     const then = () => {
       draft = null;

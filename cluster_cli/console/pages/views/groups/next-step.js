@@ -3,6 +3,7 @@
 import { command, may, run } from "../../core/api.js";
 import { action, button, h, link, showDialog } from "../../widgets/index.js";
 import { confirmDown } from "../cluster/node-actions.js";
+import { undoChange } from "../operations/undo.js";
 
 // The label and the role of each command that gets a button.
 const ACTIONS = {
@@ -38,8 +39,7 @@ const CONTROLS = {
   "events list": ({ object }) => link("history", object, "History"),
   "resource get": ({ resource }) => link("resource", resource, `Settings of ${resource}`),
   "resource logs": ({ resource }) => link("resource", resource, `Output of ${resource}`),
-  "config undo": ({ event }) =>
-    action(`Undo change ${event}`, command("config undo", { event }), { role: "administrator", label: "Undo" }),
+  "config undo": ({ event }) => may("administrator") && button(`Undo change ${event}`, () => undoChange(event)),
   "operation abandon": ({ number }) => link("operations", number, `Operation ${number}`),
   "operation cancel": ({ number }) => link("operations", number, `Operation ${number}`),
   "node confirm-down": ({ node }) =>

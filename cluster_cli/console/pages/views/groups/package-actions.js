@@ -11,7 +11,6 @@ import {
 const DESTRUCTIVE = "Destructive";
 
 function typed({ spec, value }) {
-  if (spec.control === "list") return value.split("\n").filter(Boolean);
   return ["flag", "choice"].includes(spec.control) ? value === "1" : value;
 }
 

@@ -4,7 +4,6 @@ import { command, may, post, query, run } from "../../core/api.js";
 import { timeText } from "../../core/format.js";
 import { displayed } from "../../forms/values.js";
 import {
-  action,
   badge,
   button,
   cardWith,
@@ -19,6 +18,7 @@ import {
   table,
 } from "../../widgets/index.js";
 import { Panel, onFilterInput } from "./shared.js";
+import { undoChange } from "./undo.js";
 
 const SHOWN = 25;
 const BATCH = 1_000;
@@ -69,13 +69,7 @@ function undoButtons(event, cluster) {
   };
   const subject = `event ${event.cursor}`;
   return [
-    !event.undone_by && action("Undo", command("config undo", { event: event.cursor }), {
-      subject,
-      title: "Undo one change",
-      intro: `${event.message} Later changes are kept.`,
-      label: "Undo",
-      done: "The change was undone",
-    }),
+    !event.undone_by && button("Undo", () => undoChange(event.cursor), { subject }),
     menu(subject, [{ label: "Restore everything to before this", icon: "history", danger: true, run: restore }]),
   ];
 }

@@ -30,13 +30,7 @@ export const SECTIONS = {
       "NotifyWebhook",
       "A URL that receives the events as JSON, or the path of a file on each node that contains one.",
     ),
-    setting(
-      "NotifyWebhookHeaders",
-      "Secret headers such as Authorization: Bearer abc. To change one, enter all again.",
-      {
-        control: "list",
-      },
-    ),
+    setting("NotifyWebhookHeaders", "Secret headers, such as Authorization.", { control: "entries" }),
     setting("NotifyProgram", "A command that receives the events as JSON on standard input."),
     setting("NotifyCaFile", "A PEM file on each node with more certificate authorities that mail and webhook trust."),
   ],
@@ -95,18 +89,20 @@ export const SECTIONS = {
 };
 
 // Names are stored as they were typed, so the known ones are given their usual spelling.
-export async function loadSettings() {
+function withUsualNames(lines) {
   const known = Object.values(SECTIONS).flat();
   const spelled = (name) => known.find((each) => each.name.toLowerCase() === name.toLowerCase())?.name ?? name;
-  return (await query(...ASK)).map((line) => ({ ...line, name: spelled(line.name) }));
+  return lines.map((line) => ({ ...line, name: spelled(line.name) }));
 }
+
+export const loadSettings = async () => withUsualNames(await query(...ASK));
 
 // A value that the service masks is edited as a secret, so that the mask is never saved. Values with commas may have
 // been stored as lists, which a single line would run together.
 function fitted(spec, lines) {
   const value = lines.find((each) => each.name === spec.name)?.value;
-  if (spec.control !== "list" && textOf(value).includes(MASK)) return { ...spec, control: "secret" };
-  return Array.isArray(value) ? { ...spec, control: "list" } : spec;
+  if (Array.isArray(value)) return { ...spec, control: "list" };
+  return textOf(value).includes(MASK) ? { ...spec, control: "secret" } : spec;
 }
 
 // Returns the fields of a section.
@@ -121,9 +117,7 @@ export function specsOf(title, lines) {
 export function editSettings(title) {
   const load = async () => {
     const lines = await query(...ASK);
-    const stored = (spec) =>
-      lines.find((each) => each.name.toLowerCase() === spec.name.toLowerCase())?.name ?? spec.name;
-    const specs = specsOf(title, await loadSettings()).map((spec) => ({ ...spec, name: stored(spec) }));
+    const specs = specsOf(title, withUsualNames(lines));
     return propertyForm({ ask: ASK, specs, lines }, title === OTHER ? extraProperties() : null);
   };
   const intro =

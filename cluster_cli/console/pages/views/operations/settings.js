@@ -2,7 +2,7 @@
 
 import { command, may, query } from "../../core/api.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
-import { displayed } from "../../forms/values.js";
+import { PRIVATE, displayed, shown } from "../../forms/values.js";
 import {
   action,
   badge,
@@ -89,7 +89,8 @@ function settingsCard(title, lines, ...actions) {
     const stored = lines.find((each) => each.name === spec.name);
     const text = displayed(spec, stored?.value ?? spec.default);
     const unset = command("config unset", { property: spec.name, private: true });
-    const reset = action("Reset", unset, { subject: spec.name, role: "administrator" });
+    const unchanged = [shown("cluster", "", PRIVATE + spec.name, stored?.value ?? null)];
+    const reset = action("Reset", unset, { subject: spec.name, role: "administrator", unchanged });
     return [
       h("span", spec.name, spec.help && h("div.muted", spec.help)),
       stored ? h("span.lines", text) : h("span.muted", spec.default === null ? "Not set" : `${text} (default)`),

@@ -1,0 +1,58 @@
+"""Compares the values that a form showed with the stored ones, without revealing a secret."""
+
+from __future__ import annotations
+
+from clussvc.admin import named_items
+from clussvc.api.requests import plain
+from clussvc.api.support.arguments import Shown
+from clussvc.global_update.expectations import changed_meanwhile, digest_of, editable_values, find_object, value_named
+from clussvc.global_update.object_values import PRIVATE, ConfigObject
+from clussvc.global_update.secret_values import shown_private, wholly_secret
+from clussvc.global_update.updates import ExpectValue
+from clussvc.model import reports
+from clussvc.model.config import Config, Resource
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.reports import Report
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.security.mask import MASK
+from clussvc.resource_manager.known_types import find_type
+
+
+def object_of(config: Config, kind: str, name: str) -> ConfigObject | Report:
+    """Return the object of that kind and name, or a refusal."""
+    obj = find_object(config, kind, name)
+    if obj is None:
+        template = "There is no {kind} {name!r}; it may have been renamed or deleted."
+        return reports.bad_argument(template, kind=kind[:40], name=name[:200])
+    return obj
+
+
+def expectation(config: Config, shown: Shown) -> ExpectValue | Report:
+    """Return the update that expects the stored value, or a refusal if a listing would no longer show the same."""
+    obj = object_of(config, shown.kind, shown.object)
+    if isinstance(obj, Report):
+        return obj
+    stored = editable_values(config, obj)
+    private_name = shown.name.removeprefix(PRIVATE)
+    list_name = named_items.list_of(_type_of(config, obj), private_name)
+    name = PRIVATE + list_name if list_name else shown.name
+    listed: PropertyValue | None
+    if list_name:
+        listed = MASK if named_items.has_item(value_named(stored, name), private_name) else None
+    else:
+        masked = {PRIVATE + known: value for known, value in shown_private(config, obj).items()}
+        listed = value_named(stored | masked, name)
+    if plain(listed) != plain(shown.value):
+        return changed_meanwhile(shown.object, shown.name)
+    return ExpectValue(kind=shown.kind, subject=shown.object, name=name, digest=digest_of(value_named(stored, name)))
+
+
+def secret_names(config: Config, obj: ConfigObject) -> dict[str, list[str]]:
+    """Return the names of the items in each secret list whose items can be changed one by one."""
+    info = _type_of(config, obj)
+    lists = [name for name in sorted(wholly_secret(config, obj)) if named_items.list_of(info, f"{name}.NAME")]
+    return {name: named_items.item_names(name, obj.private[name]) for name in lists}
+
+
+def _type_of(config: Config, obj: ConfigObject) -> TypeDeclaration | None:
+    return find_type(config, obj.type) if isinstance(obj, Resource) else None
