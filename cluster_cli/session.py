@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any, TypeVar
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
@@ -14,7 +14,9 @@ from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.api.support.arguments import Shown
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
+from clussvc.model.levels import GUARD_LEVEL
 from clussvc.model.reports import Report, needs_level
+from clussvc.model.risks import ALL, Risk, RiskKind, risks_in, risks_report, unaccepted
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Cluster, Failed, Outcome
 from clussvc.operations.cluster import WaitState as WaitState
@@ -32,6 +34,13 @@ CHANGES_AT_ONCE = 500
 """The service's limit for one request."""
 BATCH_SIZE = 100
 """Batch size when the changes need several requests anyway. Batches are small, because each blocks the Raft log."""
+
+ACCEPTED_BY_WINDOWS = frozenset(RiskKind) - {RiskKind.LOSES_DATA, RiskKind.LOSES_QUORUM}
+"""The kinds of risk with which a script for cluster.exe or nlb.exe goes on, because it cannot confirm them."""
+CONSENT_ROUNDS_MAX = 5
+"""How often a request is repeated because its risks have changed since they were accepted."""
+
+T = TypeVar("T")
 
 CommandFailed = Failed
 """A command failed for a reason that the client detected itself, or in code that it shares with operations."""
@@ -72,10 +81,14 @@ class Session:
     timeout_s: float | None = None
     whatif: bool = False
     """This is a dry run: changes are only collected, not made."""
-    on_risk: Literal["warn", "refuse", "proceed"] = "warn"
-    """What a risky change does. ``warn`` asks at a terminal, and otherwise warns on standard error and goes on."""
+    asks: bool = True
+    """Risks lead to a warning and, at a terminal, to a question. Otherwise they are refused unless ``accepted``."""
     confirmed: bool = False
-    """/yes was given, so ``warn`` does not ask."""
+    """/yes or --force was given."""
+    accepted: set[str] = field(default_factory=set)
+    """The argument ``accept`` of every request."""
+    implied: frozenset[RiskKind] = frozenset()
+    """The kinds of risk that a script accepts without /yes, because it was written for a program that did not ask."""
     collected: list[Change] = field(default_factory=list)
     """The collected changes, for ``Configuration.suppose``."""
     based_on: Sequence[Shown] = ()
@@ -92,7 +105,6 @@ class Session:
     """That answer before the command's first change."""
     tolerates_kills: bool = False
     """A kill during a planned stop is a warning, because a failure of this command would mean something else."""
-    _needs_confirmation: bool = False
     _version: Mapping[str, Any] | None = None
     _client: ClusterClient | None = field(default=None)
     _notes: list[str] = field(default_factory=list)
@@ -116,6 +128,8 @@ class Session:
                 _refuse_changing_job(query)
             query = with_own_job(query)
         try:
+            if declaration_of(query).risks:
+                return self.with_consent(lambda: self.client.send(query, fresh=fresh, accept=self.accepted))
             return self.client.send(query, fresh=fresh)
         except AttributeError as missing:
             raise _not_supported() from missing
@@ -132,8 +146,12 @@ class Session:
     @property
     def has_impact(self) -> bool:
         """Whether the node's release computes impact, checks targets and can undo a change."""
+        return self._level_max >= 2
+
+    @property
+    def _level_max(self) -> int:
         self._version = self._version or self.client.send(api.cluster.version())
-        return bool(self._version.get("level_max", 0) >= 2)
+        return int(self._version.get("level_max", 0))
 
     @property
     def level(self) -> int:
@@ -152,11 +170,6 @@ class Session:
         """Spell a Linux-style option in the user's syntax, for a message."""
         return f"--{name}" if self.linux else f"/{'yes' if name == 'force' else name.replace('-', '')}"
 
-    def require_force(self, risk: str) -> None:
-        """Refuse a change that is always risky, unless it is confirmed or a dry run. The web console shows the risk."""
-        if self.on_risk == "refuse" and not self.whatif:
-            self.accept_risks([risk])
-
     def require_terminal(self) -> None:
         """Announce that the command runs for long, or without end. The web console refuses that."""
 
@@ -172,63 +185,56 @@ class Session:
         if (level := self.level) < wanted:
             raise CommandRefused(needs_level(wanted, level))
 
-    def refuse_unconfirmed_risks(self) -> None:
-        """Make a risky change need /yes or an answer at the terminal. Only the commands of earlier releases go on."""
-        self._needs_confirmation = True
-
     def change(self, change: Change) -> None:
         """Make a change, or in a dry run collect it."""
         if self.whatif:
             self.collected.append(change)
             return
         self._require(change.object)
-        # Starting a group on a given node is a move as well.
-        if declaration_of(change).risky or (change.is_a(api.group.online) and change.argument("to")):
-            self.assess([change])
         self._send(change)
 
-    def assess(self, changes: Sequence[Change], *, only: str = "") -> None:
-        """Query the impact of changes, and act on their risks, or ``only`` on those with that code."""
-        if self.on_risk == "proceed":
-            return
-        if not self.has_impact:
-            destructive = (api.node.stop, api.node.stop_avoiding, api.resource.delete)
-            if self.on_risk == "refuse" and any(change.is_a(*destructive) for change in changes):
-                self.accept_risks(["The answering node runs an earlier release, which cannot report the impact."])
-            return
-        try:
-            found = self.client.send(api.configuration.suppose([*changes]))
-        except CommandRefused:
-            return  # The change itself is refused for the same reason, in its own words.
-        warnings = [each for each in found["impact"]["warnings"] if only in ("", each["code"])]
-        if any(each["risky"] and each["code"] == "data-lost" for each in warnings):
-            self.refuse_unconfirmed_risks()
-        self.accept_risks(impact.risks({"warnings": warnings}))
-        self._announce_waits(found["impact"]["warnings"])
+    def with_consent(self, send: Callable[[], T]) -> T:
+        """Send a request. If the service refuses its risks, collect the consent and send it again."""
+        for _ in range(CONSENT_ROUNDS_MAX):
+            try:
+                return send()
+            except CommandRefused as refused:
+                risks = unaccepted(risks_in(refused.report), self.accepted)
+                if not risks:
+                    raise
+            self.accept_risks(risks)
+        return send()
 
-    def _announce_waits(self, warnings: Sequence[Mapping[str, Any]]) -> None:
-        from clussvc.model.programs.task_runs import TASK_RUNNING
-
-        for warning in warnings:
-            if warning["code"] == TASK_RUNNING:
-                self.announce(warning["text"])
-
-    def accept_risks(self, risks: Sequence[str]) -> None:
-        """Warn, ask or refuse, according to ``on_risk``. Raises CommandFailed unless the change may be made."""
-        if not risks or self.on_risk == "proceed":
+    def accept_risks(self, risks: Sequence[Risk]) -> None:
+        """Collect the consent for risks, and add them to ``accepted``. Raises CommandFailed without it."""
+        risks = unaccepted(risks, self.accepted)
+        if not risks or self.whatif:
             return
-        if self.on_risk == "refuse":
-            message = f"{' '.join(risks)} Nothing was changed; add {self.option('force')} to do it anyway."
-            raise CommandFailed(STATUS_CANCELLED, message, "needs-force")
-        if self._needs_confirmation and not self.confirmed and (self.json or not impact.at_terminal()):
-            message = f"{' '.join(risks)} Nothing was changed; add /yes to do it anyway."
+        may_ask = self.asks and not self.confirmed and not self.json and impact.at_terminal()
+        if not (self.confirmed or may_ask) and unaccepted(risks, self.implied):
+            remedy = f"add {self.option('force')}"
+            refusal = risks_report(risks, remedy, "not-confirmed") if self.asks else risks_report(risks, remedy)
+            raise CommandFailed(refusal.status, refusal.message, refusal.code)
+        for sentence in impact.cut([risk.text for risk in risks]):
+            self.print_warning(f"Warning: {sentence}")
+        if may_ask and not impact.ask("Continue?"):
+            message = "Nothing was changed. Add /yes to skip the question."
             raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
-        for risk in risks:
-            self.print_warning(f"Warning: {risk}")
-        if not self.confirmed and not self.json and impact.at_terminal() and not impact.ask("Continue?"):
-            raise CommandFailed(
-                STATUS_CANCELLED, "Nothing was changed. Add /yes to skip the question.", "not-confirmed"
-            )
+        self.accepted.update(risk.id for risk in risks)
+
+    def refuse_instead_of_asking(self) -> None:
+        """Treat risks as the Linux style does: ``confirmed`` accepts them all, and nothing else does."""
+        self.asks, self.implied = False, frozenset()
+        self.accepted = {ALL} if self.confirmed else set()
+
+    def guard_previous_release(self, change: Change) -> None:
+        """During a rolling upgrade, stand in for the guard of a node that has none yet."""
+        kinds = declaration_of(change).risks
+        if not kinds or ALL in self.accepted or self._level_max >= GUARD_LEVEL:
+            return
+        from cluster_cli.previous_release import risks_of
+
+        self.accept_risks(risks_of(self.client, change))
 
     def change_many(self, changes: Sequence[Change]) -> None:
         """Make several changes, atomically if they fit into one request."""
@@ -271,17 +277,17 @@ class Session:
         self.request = os.urandom(12).hex()
 
     def _send(self, change: Change) -> None:
-        """Make a change with the reason. A node of an earlier release refuses that keyword, so retry without it."""
+        """Make a change with the reason and the consent."""
+        self.guard_previous_release(change)
         self.sent += change.argument("changes") if change.is_a(api.cluster.change_many) else [change]
         self.begin_change()
-        try:
-            self.client.send(change, request_id=self.request, reason=self.reason)
-        except CommandRefused as refused:
-            if not self.reason or "reason" not in refused.report.fields.get("unexpected_arguments", ()):
-                raise
-            self.note("The answering node runs an earlier release, which does not record reasons.")
-            self.reason = ""
-            self.client.send(change, request_id=self.request)
+        known = len(self.client.notes)
+        self.with_consent(
+            lambda: self.client.send(change, request_id=self.request, reason=self.reason, accept=self.accepted)
+        )
+        if self.waits:  # A note may explain the wait, such as for the run of a task.
+            for note in self.client.notes[known:]:
+                self.announce(note)
 
     def progress(self, line: str) -> None:
         """Print a progress line, except with JSON output or /whatif."""

@@ -24,7 +24,7 @@ import os
 import re
 import socket
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple, cast, overload
 
@@ -358,13 +358,17 @@ class ClusterClient:
             self.notes += [note] if note else []
 
     @overload
-    def send(self, request: Query[R], *, fresh: bool = False) -> R: ...
+    def send(self, request: Query[R], *, fresh: bool = False, accept: Collection[str] = ()) -> R: ...
 
     @overload
-    def send(self, request: Change, *, request_id: str | None = None, reason: str = "") -> None: ...
+    def send(
+        self, request: Change, *, request_id: str | None = None, reason: str = "", accept: Collection[str] = ()
+    ) -> None: ...
 
     @overload
-    def send(self, request: Start, *, request_id: str | None = None, reason: str = "") -> OperationRow: ...
+    def send(
+        self, request: Start, *, request_id: str | None = None, reason: str = "", accept: Collection[str] = ()
+    ) -> OperationRow: ...
 
     def send(
         self,
@@ -373,11 +377,14 @@ class ClusterClient:
         fresh: bool = False,
         request_id: str | None = None,
         reason: str = "",
+        accept: Collection[str] = (),
     ) -> Any:
         """Send a request of :mod:`clussvc.api`: a query as :meth:`call` does, and any other as :meth:`change` does."""
         object_, method = request[:2]
         args, kwargs = plain_request(declaration_of(request).without_defaults(request.args, request.kwargs))
-        kwargs |= {name: value for name, value in (("fresh", fresh), ("reason", reason)) if value}
+        kwargs |= {
+            name: value for name, value in (("fresh", fresh), ("reason", reason), ("accept", sorted(accept))) if value
+        }
         if isinstance(request, Change | Start):
             return self.change(object_, method, *args, request=request_id, **kwargs)
         return self.call(object_, method, *args, **kwargs)
@@ -414,12 +421,19 @@ class ClusterClient:
 
         Use it to implement your own retries. A change takes its request id as the first argument.
         """
-        return self._result(self._invoke(object_, method, args, {**kwargs, **self.always}))
+        try:
+            return self._result(self._invoke(object_, method, args, {**kwargs, **self.always}))
+        except CommandRefused as refused:
+            if "accept" not in kwargs or "accept" not in refused.report.fields.get("unexpected_arguments", ()):
+                raise
+        del kwargs["accept"]  # During a rolling upgrade, a node of the previous release refuses no risks.
+        return self.call_once(object_, method, *args, **kwargs)
 
     def change(self, object_: str, method: str, *args: Any, request: str | None = None, **kwargs: Any) -> Any:
         """Make a change at most once. A lost connection or an unknown outcome is retried with the same request id.
 
-        The keyword ``reason`` is recorded in the event history. The start of an operation returns its row.
+        The keyword ``reason`` is recorded in the event history, and ``accept`` lists the risks to accept. The start of
+        an operation returns its row.
 
         Raises the same errors as :meth:`call`, but ``outcome-unknown`` and ``connection-lost`` only after three
         attempts or ten seconds. Once an attempt may have taken effect, the outcome stays unknown even if a later

@@ -47,6 +47,7 @@ from clussvc.model.messages import Flag, Message, without_outcome
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
+from clussvc.model.risks import Risk
 from clussvc.model.security.secrets import masked_text
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.checkpoints import FORMER_TOPIC
@@ -87,6 +88,8 @@ class DryRun:
         self.updates: list[Update] = []
         self.notes: list[str] = []
         """Notes for the administrator about these changes."""
+        self.risks: list[Risk] = []
+        """The risks that the handlers of these changes and the resource types have named."""
 
     def config(self) -> Config:
         """Return the configuration after the updates so far."""
@@ -209,6 +212,7 @@ def prepare(
         answer: Plain = call(f"{identifier}/{position}", *args, **kwargs)
         if "report" in answer:
             return _batch_refusal(answer["report"], f"{object_}.{method}", args, position, len(changes), numbered)
+        dry_run.risks += map(Risk.from_plain, answer.get("risks", ()))
         dry_run.notes += [note for note in answer["notes"] if note not in dry_run.notes]
     if refusal := _refusal_of_result(access, before, dry_run.config(), dry_run):
         return refusal

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Change
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import ANY_RISK, DATA_LOSS, HARMLESS, LESS_PROTECTION, NODE_OUTAGE, WITNESS_RISKS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -39,12 +40,12 @@ def version() -> Version:
     """Return the release of this node and the functional level."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def adopt_defaults() -> None:
     """Give the groups from before an upgrade the defaults of new ones. Values that were set stay."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=LESS_PROTECTION)
 def upgrade() -> None:
     """Raise the functional level to the highest that this release supports. Every node must be up and run such a
     release. Nodes of older releases can no longer join afterwards.
@@ -81,17 +82,17 @@ def private() -> list[PropertyRow]:
     """Return the private properties."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def shut_down() -> None:
     """Stop all groups cleanly, then the service on every node. Desired states are kept."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_properties(assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties. Those in ``reset`` return to their defaults."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_quorum(kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> None:
     """Change the quorum: its ``kind`` (``majority node set``, ``local quorum`` or ``quorum disk``), the maximum log
     size on a quorum disk, and the disk lease ``hold_ms`` (-1: from the timing profile). An empty string or 0 leaves
@@ -102,12 +103,12 @@ def set_quorum(kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", fo
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def renew_log() -> None:
     """Start a new Raft log, so that a node that has lost its log can rejoin."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=WITNESS_RISKS)
 def set_witness(path: str, force: bool = False) -> None:
     """Set the file share witness: a directory on a share that every node mounts at this path and that no node
     serves. An empty path removes the witness. This node prepares the directory. ``force`` accepts a share whose
@@ -115,49 +116,49 @@ def set_witness(path: str, force: bool = False) -> None:
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=WITNESS_RISKS)
 def set_witness_store(url: str, credential: str, force: bool = False) -> None:
     """Set a witness with a ``witness://``, ``s3://`` or ``azure://`` URL, after testing it. An empty ``url`` only
     replaces the credential. ``force`` accepts a store without TLS, on a node, or that a node cannot use.
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_private(assigned: list[Assigned], reset: list[str]) -> None:
     """Set private properties. Those in ``reset`` are removed."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def rename(new_name: str) -> None:
     """Rename the cluster."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=ANY_RISK)
 def change_many(changes: list[Change]) -> None:
     """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def check_quorum_disk(place: str, force: bool = False) -> str:
     """Refuse a disk as ``set_quorum`` would, or return the node that has examined it. This needs no quorum."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=DATA_LOSS)
 def force_quorum(node_name: str) -> str:
     """Restart the local node, which runs with fixquorum, as the only voter. All other nodes must be stopped."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)
 def make_join_token(node_name: str, valid_s: int) -> str:
     """Create a one-time join token for a new node. Only its hash is stored."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)
 def make_admin_certificate(name: str, role: str) -> IssuedCertificate:
     """Issue a client certificate with a role, and return it with the nodes' administration addresses."""
 
 
-@OBJECT.query(nature="credential")
+@OBJECT.query(nature="credential", risks=HARMLESS)
 def renew_certificate() -> RenewedCertificate:
     """Issue a renewed certificate to the caller, with the same key and role."""
 
@@ -210,7 +211,7 @@ def fingerprint() -> Fingerprint:
     """
 
 
-@OBJECT.query(nature="action")
+@OBJECT.query(nature="action", risks=HARMLESS)
 def measure_timing() -> TimingReport:
     """Return the worst heartbeat and service delays since the last call, and the timing profiles that tolerate
     them. Call it once to start measuring, and again for the result.
@@ -227,13 +228,13 @@ def address() -> ClusterAddress:
     """Return the cluster's own ``addresses`` and ``names``, their ``group``, and HOST:PORT of the ``nodes``."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_address(address: str, interface: str = "", name: str = "") -> None:
     """Add or change the cluster's address (ADDRESS/PREFIX) and network name, and bring them online. An empty
     ``interface`` selects it by the subnet. An empty ``name`` keeps the network name, which at first is the cluster's.
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def remove_address() -> None:
     """Delete the resources of the cluster's addresses and network name."""

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import ApiObject, Change, Plain
 from clussvc.api.support.arguments import Shown
+from clussvc.api.support.risks import ANY_RISK, HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -38,7 +39,7 @@ def check_values(shown: list[Shown]) -> None:
     """Refuse with ``property-changed`` unless these values are still the ones that were shown."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def expect(shown: list[Shown]) -> None:
     """Like :meth:`check_values`, as a precondition of the later changes in one ``Cluster.change_many``."""
 
@@ -59,7 +60,7 @@ def compare(
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=ANY_RISK)
 def apply(document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None) -> None:
     """Make the configuration match the document, provided that the difference still has that ``digest``."""
 
@@ -72,7 +73,7 @@ def compare_undo(cursor: int, resume: bool = False) -> Difference:
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=ANY_RISK)
 def undo(cursor: int, digest: str, resume: bool = False) -> None:
     """Undo the change that the event belongs to, and keep all later ones. Refused with ``undo-conflict`` if a later
     change has built on it.
@@ -87,19 +88,19 @@ def last_change() -> int:
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "configuration", secret=("document",))
+@OBJECT.operation(Role.ADMINISTRATOR, "configuration", secret=("document",), risks=ANY_RISK)
 def apply_in_steps(
     document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None
 ) -> OperationRow:
     """Like :meth:`apply`, as an operation that makes all steps. If it fails or is cancelled, those made stay."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "configuration")
+@OBJECT.operation(Role.ADMINISTRATOR, "configuration", risks=ANY_RISK)
 def undo_in_steps(cursor: int, digest: str) -> OperationRow:
     """Like :meth:`undo`, as an operation that makes all steps."""
 
 
-@OBJECT.operation(Role.OPERATOR, "adoption")
+@OBJECT.operation(Role.OPERATOR, "adoption", risks=HARMLESS)
 def adopt(groups: list[str] | None = None, step_limit_s: float | None = 300) -> OperationRow:
     """Bring these offline groups, or all, online where their services already run, without restarting them. The
     operation fails if one of its waits takes longer than ``step_limit_s``.

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -44,28 +45,28 @@ def agent(name: str) -> FenceAgent:
     """Return the ``description`` and the ``parameters`` of an installed agent, from its metadata."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def create(
     name: str, node: str, agent: str, common: list[Assigned] | None = None, private: list[Assigned] | None = None
 ) -> None:
     """Create a fence device for a node. The agent must be installed on this node and accept the parameters."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def delete(name: str) -> None:
     """Delete the device."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_private(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set agent parameters, which must be listed in the agent's metadata."""
 
 
-@OBJECT.query(Role.OPERATOR, nature="action")
+@OBJECT.query(Role.OPERATOR, nature="action", risks=HARMLESS)
 def test(name: str) -> FenceTest:
     """Check that the device answers this node and knows the machine. Nothing is powered off."""

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import HARMLESS, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -51,37 +52,37 @@ def explain(name: str) -> Placement:
     """Explain why the group is on its node, and which other nodes could run it."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def create(name: str, on: str | None = None) -> None:
     """Create an empty group."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def delete(name: str) -> None:
     """Delete an empty group."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def rename(name: str, new_name: str) -> None:
     """Rename the group."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def move(name: str, to: str | None = None) -> None:
     """Move the group (switchover) to the node ``to``, or to the best available node."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def online(name: str, to: str | None = None) -> None:
     """Bring all resources of the group online. For a parallel group, ``to`` selects one instance."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def offline(name: str) -> None:
     """Take all resources of the group offline."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def restart(name: str) -> None:
     """Stop the group's resources and start them again on the same node."""
 
@@ -98,7 +99,7 @@ def restart_steps_of(names: list[str], failover: bool = False) -> list[list[Rest
     """Return the result of :meth:`restart_steps` for each of these groups."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def clear_failures(name: str) -> None:
     """Reset the fail counts, and retry resources that exceeded their limits."""
 
@@ -113,12 +114,12 @@ def firm_dependents(names: list[str]) -> list[GroupLocation]:
     """Return the groups and instances that cannot run without one of these groups, directly or indirectly."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def add_dependency(name: str, provider: str, local: bool = False, soft: bool = False) -> None:
     """Make the group depend on another group."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def remove_dependency(name: str, provider: str) -> None:
     """Remove the group's dependencies of all kinds on another group."""
 
@@ -130,19 +131,19 @@ def rebalance_plan() -> RebalancePlan:
     """
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def rebalance(targets: dict[str, str]) -> None:
     """Make the moves of :meth:`rebalance_plan`. ``targets`` has the target node by group. Refused with
     ``plan-changed`` if that is no longer the plan.
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_owners(name: str, nodes: list[str]) -> None:
     """Set the preferred owners."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def set_properties(
     name: str,
     assigned: list[Assigned],
@@ -153,7 +154,7 @@ def set_properties(
     """Set common properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_private(
     name: str,
     assigned: list[Assigned],
@@ -164,13 +165,13 @@ def set_private(
     """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
 
 
-@OBJECT.operation(Role.OPERATOR, "rolling_restart")
+@OBJECT.operation(Role.OPERATOR, "rolling_restart", risks=OUTAGE)
 def rolling_restart(name: str, step_limit_s: float | None = 300) -> OperationRow:
     """Restart the instances of a parallel group one at a time, or any other group at once. The operation fails if one
     of its waits takes longer than ``step_limit_s``.
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "deletion")
+@OBJECT.operation(Role.ADMINISTRATOR, "deletion", risks=OUTAGE)
 def delete_with_resources(name: str) -> OperationRow:
     """Delete the group's resources, and then the group, once the instances of a parallel group have stopped."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ def shutdown_check(name: str) -> ShutdownCheck:
     """Return whether a node is ``safe`` to shut down now. The first of the ``sentences`` is the verdict."""
 
 
-@OBJECT.query(Role.OPERATOR, nature="action")
+@OBJECT.query(Role.OPERATOR, nature="action", risks=HARMLESS)
 def adoption(groups: list[str] | None = None) -> AdoptionPlan:
     """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
     and the ``problems`` that prevent ``Configuration.adopt``.
@@ -59,7 +60,7 @@ def missing_agents(agents: list[str]) -> dict[str, list[str]]:
     """Return for each node that answers which of these OCF agents it lacks."""
 
 
-@OBJECT.query(nature="action")
+@OBJECT.query(nature="action", risks=HARMLESS)
 def validate(groups: list[str] | None = None) -> list[FindingRow]:
     """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
     owner can run them.
@@ -107,11 +108,11 @@ def log(node: str, since_ms: int, until_ms: int, skip: int = 0) -> LogPage:
     """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def without_secrets(text: str) -> str:
     """Redact this cluster's passwords and keys in the text, and anything that looks like one."""
 
 
-@OBJECT.query(nature="credential")
+@OBJECT.query(nature="credential", risks=HARMLESS)
 def console_link() -> ConsoleLink:
     """Create a one-time ``link`` with which the caller can sign in to this node's web console."""

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -29,11 +30,11 @@ def private(node: str | None = None, network: str | None = None) -> list[Propert
     """Return the private properties of the selected interfaces."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_properties(node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]) -> None:
     """Set the Description of one interface."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_private(node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]) -> None:
     """Set private properties of one interface."""

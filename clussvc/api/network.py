@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -39,21 +40,21 @@ def priorities() -> list[str]:
     """Return the internal networks in order of priority. The first carries the Raft log."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_priorities(names: list[str]) -> None:
     """Set the priority order of the internal networks. All of them must be listed."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def rename(name: str, new_name: str) -> None:
     """Rename the network."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties, including the role."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_private(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set private properties, such as the ping targets."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
+from clussvc.api.support.risks import HARMLESS, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -38,14 +39,14 @@ def judge(name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
     """Return the nlb.exe status code that a control command would give on each selected host."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def control(name: str, command: str, host: str, ports: str) -> None:
     """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts. See
     :mod:`clussvc.nlb.control`.
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def edit_rules(name: str, what: str, rule: str, bound_to: str = "", probe: str = "") -> None:
     """``add`` or ``remove`` a port rule, or ``set`` (replace) the rule with the same address, ports and protocol.
 
@@ -53,17 +54,17 @@ def edit_rules(name: str, what: str, rule: str, bound_to: str = "", probe: str =
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def set_weight(name: str, node: str, ports: str, value: str) -> None:
     """Set a host's load weight in the selected rules, or its handling priority in single-host rules."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def add_host(name: str, node: str, priority: str = "", dip: str = "") -> None:
     """Add a node as a host. Without ``priority`` it gets the lowest free number."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def remove_host(name: str, node: str) -> None:
     """Remove a host. The resource goes offline on that node."""
 
@@ -73,12 +74,12 @@ def deletion(name: str, whole_group: bool = False) -> NlbDeletion:
     """Return what ``delete`` would remove and leave, and the nodes that serve now."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def delete(name: str, whole_group: bool = False) -> None:
     """Delete the NLB resource, or with ``whole_group`` all resources of its group. The group itself remains."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "deletion")
+@OBJECT.operation(Role.ADMINISTRATOR, "deletion", risks=OUTAGE)
 def stop_and_delete(name: str, whole_group: bool = False) -> OperationRow:
     """Drain the hosts, make the change ``delete``, and then delete the group if that has left it empty."""
 

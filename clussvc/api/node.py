@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import HARMLESS, NODE_OUTAGE, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -49,12 +50,12 @@ def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one node or of all."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def set_private(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set private properties."""
 
@@ -64,17 +65,17 @@ def attributes(name: str | None = None) -> list[NodeAttribute]:
     """Return the attributes of one node or of all, each with ``node``, ``name``, ``value`` and ``lifetime``."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def set_attributes(name: str, values: dict[str, str | None], transient: bool = False) -> None:
     """Set node attributes; None deletes one. Transient attributes last until the node goes down."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def pause(name: str | None = None) -> None:
     """Pause the node: it keeps its groups and accepts no others."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def drain(name: str | None = None) -> None:
     """Pause the node and move its groups to other nodes where possible."""
 
@@ -92,12 +93,12 @@ def drain_plan(name: str | None = None) -> DrainPlan:
     """
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def drain_avoiding(name: str, avoid: dict[str, list[str]]) -> None:
     """Like ``drain``, but keep groups off the nodes in ``avoid``. A group without another target stays."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def stop_avoiding(name: str, avoid: dict[str, list[str]]) -> None:
     """Like ``stop``, but a group goes to a node in ``avoid`` only if it has no other target."""
 
@@ -109,46 +110,46 @@ def best_target(group: str) -> str:
     """
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def resume(name: str | None = None) -> None:
     """Resume a paused node. Groups that a drain moved away return."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def stop(name: str | None = None) -> None:
     """Move the node's groups away, then stop its service."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def confirm_down(name: str) -> None:
     """Declare the node down. The caller must have made sure that the machine is off."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def fence(name: str) -> None:
     """Fence the node now, by running its fence devices from this node."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def clear_quarantine(name: str) -> None:
     """End the quarantine of a node that was lost too often."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def clear_failures(name: str) -> None:
     """Forget the node's recent pauses, lease losses and crashes, and those that all nodes shared."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def evict(name: str) -> None:
     """Evict a node that is down. The coordinator removes its vote first."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
 def replace(name: str) -> None:
     """Evict a node that is down, but keep its settings for the next machine that joins under its name."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "service_restart")
+@OBJECT.operation(Role.ADMINISTRATOR, "service_restart", risks=HARMLESS)
 def restart_service(name: str) -> OperationRow:
     """Restart the node's service in place, while its resources keep running. Leases are longer while that lasts."""

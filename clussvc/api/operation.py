@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Start
+from clussvc.api.support.risks import HARMLESS, LESS_PROTECTION
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -36,7 +37,7 @@ def preview(start: Start) -> OperationPreview:
     """Plan an operation without starting it. ``start`` is ``[object, method, arguments, keyword arguments]``."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def cancel(number: int) -> None:
     """Make a running operation roll back. For a finished one, stop reporting what it has left behind. This also needs
     the role that starts such an operation.
@@ -48,7 +49,7 @@ def leftovers(number: int) -> Sequence[str]:
     """Return what an operation has left behind, or would leave if it were abandoned now, with the remedies."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=LESS_PROTECTION)
 def abandon(number: int) -> None:
     """End a running operation at once, without any rollback or clean-up. Status reports what it leaves behind. If the
     operation advances at the same moment, this is refused with ``operation-superseded``, and can be repeated.

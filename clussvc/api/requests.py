@@ -13,6 +13,7 @@ from dataclasses import fields, is_dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, NamedTuple, ParamSpec, TypeVar, cast
 
+from clussvc.api.support.risks import OUTAGE, Risks
 from clussvc.api.support.roles import Role
 from clussvc.resources.types.manifests import BUILT_IN
 
@@ -119,13 +120,13 @@ class Declaration:
 
     nature: Nature = "action"
 
-    def __init__(self, object_: str, function: Callable[..., Any], role: Role, *, risky: bool = False) -> None:
+    def __init__(self, object_: str, function: Callable[..., Any], role: Role, risks: Risks | None) -> None:
         self.object, self.method = object_, function.__name__
         self.function = function
         self.role = role
         """The lowest role that may make the request."""
-        self.risky = risky
-        """The change can cause an outage, so front ends query its impact first."""
+        self.risks = risks
+        """The kinds of risk that the request can have. If a package declares none, any kind is assumed."""
         DECLARED.setdefault(object_, {})[self.method] = self
 
     @property
@@ -159,8 +160,8 @@ class Declaration:
 class QueryType(Declaration, Generic[P, R]):
     """The declaration of a query."""
 
-    def __init__(self, object_: str, function: Callable[P, R], role: Role, nature: Nature) -> None:
-        super().__init__(object_, function, role)
+    def __init__(self, object_: str, function: Callable[P, R], role: Role, nature: Nature, risks: Risks | None) -> None:
+        super().__init__(object_, function, role, risks)
         self.nature = nature
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Query[R]:
@@ -185,8 +186,12 @@ class StartType(Declaration, Generic[P]):
         module: str,
         secret: tuple[str, ...],
         transient: tuple[str, ...] = (),
+        risks: Risks | None = None,
+        accepted_by: Role | None = None,
     ) -> None:
-        super().__init__(object_, function, role)
+        super().__init__(object_, function, role, risks)
+        self.accepted_by = accepted_by or role
+        """The lowest role that may accept the operation's risks."""
         package = function.__module__.rpartition(".")[0] if module.startswith(".") else "clussvc.operations.kinds."
         self.module = package + module
         """The module of the plan and the steps. A name with a leading dot is relative to the declaring package."""
@@ -221,30 +226,41 @@ class ApiObject:
         self.name = name
 
     def query(
-        self, role: Role = Role.READ_ONLY, *, nature: Nature = "read"
+        self, role: Role = Role.READ_ONLY, *, nature: Nature = "read", risks: Risks | None = None
     ) -> Callable[[Callable[P, R]], QueryType[P, R]]:
         """Declare a request that does not change the configuration.
 
         Its result consists of JSON types or a ``TypedDict``. Give ``nature="action"`` if it has a side effect or takes
         a secret.
         """
-        return lambda function: QueryType(self.name, function, role, nature)
+        return lambda function: QueryType(self.name, function, role, nature, risks)
 
-    def change(self, role: Role, *, risky: bool = False) -> Callable[[Callable[P, None]], ChangeType[P]]:
+    def change(
+        self, role: Role, *, risks: Risks | None = None, risky: bool = False
+    ) -> Callable[[Callable[P, None]], ChangeType[P]]:
         """Declare a change. On the wire, a request id precedes its arguments.
 
-        Its handler has ``@makes(REQUEST)``, and returns ``self.batch_of([CHANGE, ...])``.
+        Its handler has ``@makes(REQUEST)``, and returns ``self.batch_of([CHANGE, ...])``. The service assesses those
+        changes. ``risks`` lists the kinds that it can find, and ``risky`` stands for those of an outage.
         """
-        return lambda function: ChangeType(self.name, function, role, risky=risky)
+        return lambda function: ChangeType(self.name, function, role, OUTAGE if risky else risks)
 
     def operation(
-        self, role: Role, module: str, *, secret: tuple[str, ...] = (), transient: tuple[str, ...] = ()
+        self,
+        role: Role,
+        module: str,
+        *,
+        secret: tuple[str, ...] = (),
+        transient: tuple[str, ...] = (),
+        risks: Risks | None = None,
+        accepted_by: Role | None = None,
     ) -> Callable[[Callable[P, object]], StartType[P]]:
         """Declare the start of an operation. It takes a request id like a change, and only JSON types as arguments.
 
-        It needs no handler. ``module`` has its ``KINDS``, and ``secret`` names the arguments to hide.
+        It needs no handler. ``module`` has its ``KINDS``, and ``secret`` names the arguments to hide. ``risks``
+        lists the kinds that its plan can have.
         """
-        return lambda function: StartType(self.name, function, role, module, secret, transient)
+        return lambda function: StartType(self.name, function, role, module, secret, transient, risks, accepted_by)
 
 
 def encoded(value: R) -> Encoded[R]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Plain
 from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.risks import ANY_RISK, DATA_LOSS, HARMLESS, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ def logs(
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=ANY_RISK)
 def create(
     name: str,
     type: str,
@@ -82,87 +83,87 @@ def create(
     """Create a resource, which starts offline."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def delete(name: str) -> None:
     """Delete the resource."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def rename(name: str, new_name: str) -> None:
     """Rename the resource."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def move(name: str, group: str) -> None:
     """Move the resource to another group."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def online(name: str) -> None:
     """Bring the resource and its dependencies online."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def offline(name: str) -> None:
     """Take the resource and its dependents offline."""
 
 
-@OBJECT.change(Role.OPERATOR, risky=True)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def restart(name: str) -> None:
     """Stop the resource and its dependents, and start them again on the same node."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def reload(name: str) -> None:
     """Write the configuration files of a running program and send its ReloadSignal, on all its instances."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def enable(name: str) -> None:
     """Allow a disabled resource to start again. It stays offline until then."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def disable(name: str) -> None:
     """Stop the resource and its dependents, and skip them when the group starts."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def fail(name: str) -> None:
     """Mark the resource as failed."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=DATA_LOSS)
 def force_leader(name: str, node: str) -> None:
     """Force the promotion of the replica on a node, although it may lack commits."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def add_dependency(name: str, provider: str) -> None:
     """Make the resource depend on ``provider``."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def set_alternatives(name: str, expression: str) -> None:
     """Set which dependencies suffice, as in ``[A] or [B]``. Without an "or", all are required."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def remove_dependency(name: str, provider: str) -> None:
     """Remove the dependency on ``provider``."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def add_owner(name: str, node: str) -> None:
     """Add a possible owner."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def set_all_owners(name: str, listed: bool = False) -> None:
     """Make all nodes possible owners, including future ones unless ``listed`` is set."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def remove_owner(name: str, node: str) -> None:
     """Remove a possible owner."""
 
@@ -172,22 +173,22 @@ def checkpoints(name: str, secret: bool = False) -> list[CheckpointRow]:
     """Return the checkpointed files and directories, or with ``secret`` the encrypted ones."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def add_checkpoints(name: str, paths: list[str], secret: bool = False) -> None:
     """Add checkpoints: files and directories that follow the resource. ``secret`` ones are encrypted."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def remove_checkpoints(name: str, paths: list[str], secret: bool = False) -> None:
     """Remove checkpoints. The files on the nodes are kept."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=ANY_RISK)
 def set_private(
     name: str,
     assigned: list[Assigned],
@@ -200,7 +201,7 @@ def set_private(
     """
 
 
-@OBJECT.operation(Role.OPERATOR, "rolling_restart")
+@OBJECT.operation(Role.OPERATOR, "rolling_restart", risks=OUTAGE)
 def rolling_restart(name: str, step_limit_s: float | None = 300) -> OperationRow:
     """Like ``Group.rolling_restart``, for one resource and its dependents."""
 
@@ -210,11 +211,11 @@ def metrics(name: str) -> list[MetricRow]:
     """Return the samples that the resource, or each of its instances, has published."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=DATA_LOSS)
 def start_job(name: str, node: str, job_id: str, job: str, arguments: str = "{}") -> Plain:
     """Start a job of the resource's plug-in on a node, once for each ``job_id``. ``arguments`` is a JSON object."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def job(node: str, job_id: str, stop: bool = False) -> Plain:
     """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``. ``stop`` kills it."""

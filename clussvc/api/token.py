@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ def status() -> list[TokenStatus]:
     """Return the API tokens, without their secrets. An expired one stays until it is revoked or the list is full."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)
 def create(
     name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "", groups: list[str] | None = None
 ) -> NewToken:
@@ -29,6 +30,6 @@ def create(
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def revoke(name: str) -> None:
     """Revoke an API token. This also ends its event streams."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
+from clussvc.api.support.risks import HARMLESS, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 OBJECT: Final = ApiObject("Upkeep")
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def hold(kind: str, name: str, seconds: int) -> None:
     """Put a ``group``, a ``node`` or the ``cluster`` into maintenance mode for ``seconds``; 0 ends it.
 
@@ -38,7 +39,7 @@ def certificates() -> list[CertificateRow]:
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def revoke(name: str, key: str = "") -> None:
     """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
 
@@ -50,14 +51,14 @@ def outcome(request: str) -> RequestOutcome:
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)
 def backup(offset: int = 0) -> BackupPiece:
     """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
     one. Over HTTP, the first piece is the whole backup.
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def test_notification() -> NotificationTest:
     """Send a test message from this ``node`` through all configured ``channels``. Each has its ``setting``, whether
     the message was ``delivered``, and the ``error``. The call can take 30 s.
@@ -71,31 +72,31 @@ def update() -> UpgradePlan:
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def restart(name: str, process: str = "") -> ServiceProcess:
     """Return a node's service ``process``. If it is the given one, restart it in place, which needs a lease
     of 6 s.
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def rotate_keys(dry: bool = False, why: str = "") -> KeyRotation:
     """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
     stay valid.
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="console")
+@OBJECT.query(Role.ADMINISTRATOR, nature="console", risks=HARMLESS)
 def sign_in(address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0) -> SignedIn:
     """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="console")
+@OBJECT.query(Role.ADMINISTRATOR, nature="console", risks=HARMLESS)
 def sign_in_refused(address: str, account: str | None = None) -> None:
     """Console process only: record a refused password, or a refused link if there is no account."""
 
 
-@OBJECT.query(nature="console")
+@OBJECT.query(nature="console", risks=HARMLESS)
 def sign_out() -> None:
     """End the caller's console session."""
 
@@ -105,6 +106,6 @@ def sessions() -> Sessions:
     """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def end_sessions(which: str, why: str = "") -> Sessions:
     """End the console session with this id, or all sessions and links of this user, and return them."""

@@ -190,10 +190,7 @@ def _deploy(session: Session, start: Start) -> Screen:
     if not details["changed"]:
         return Screen(text="Nothing needs to be changed, so nothing was restarted.", data=details)
     if session.whatif:
-        for risk in planned["risks"]:
-            session.require_force(risk)
         return _dry_run(session, planned)
-    session.accept_risks(planned["risks"])
     for warning in planned["warnings"]:
         session.print_warning(f"Warning: {warning}")
     if details["values"]:

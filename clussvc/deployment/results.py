@@ -8,6 +8,7 @@ from clussvc.api.requests import Encoded
 from clussvc.api.results.history import ChangedValue
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.deployment.values import Hook
+from clussvc.model.risks import Risk
 
 Outcome = Literal["running", "succeeded", "rolled-back", "cancelled", "failed", "applied"]
 
@@ -57,6 +58,7 @@ class Comparison(TypedDict):
     notes: list[str]
     hooks: NotRequired[list[Encoded[Hook]]]
     risks: NotRequired[list[str]]
+    risk_details: NotRequired[list[Encoded[Risk]]]
     warnings: NotRequired[list[str]]
 
 

@@ -22,6 +22,8 @@ from __future__ import annotations
 
 from typing import Final
 
+GUARD_LEVEL: Final = 5
+"""A node whose release knows this level refuses risks itself, at every level of the cluster."""
 LEVEL_MAX: Final = 5
 """The newest level that this release supports."""
 

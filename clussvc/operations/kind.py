@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -10,7 +11,8 @@ from typing import Any, Concatenate
 from clussvc import api
 from clussvc.api.requests import Change, P, StartType
 from clussvc.model.operations import Lock
-from clussvc.operations.cluster import Cluster, Connection
+from clussvc.model.risks import Risk
+from clussvc.operations.cluster import Cluster, Connection, Failed
 from clussvc.operations.run import Run
 
 Action = Callable[[Run, Any], None]
@@ -41,8 +43,8 @@ class Plan:
     """The function of each step, with a JSON value as its parameter."""
     state: Mapping[str, Any] = field(default_factory=dict)
     """The initial state."""
-    risks: Sequence[str] = ()
-    """Consequences for which a front end needs a confirmation or --force."""
+    risks: Sequence[str | Risk] = ()
+    """Consequences that the caller must accept. A sentence gets the first kind that the request declares."""
     warnings: Sequence[str] = ()
     """Consequences that a front end prints before the start."""
     notes: Sequence[str] = ()
@@ -56,12 +58,27 @@ class Plan:
 class Planner(Cluster):
     """The cluster as a plan sees it."""
 
-    def __init__(self, connection: Connection, require_free: Callable[[Lock], None], *, is_preview: bool) -> None:
+    def __init__(
+        self, connection: Connection, require_free: Callable[[Lock], None], *, is_preview: bool, assesses: bool = True
+    ) -> None:
         super().__init__(connection)
         self._require_free = require_free
         self.locks: list[Lock] = []
         self.is_preview = is_preview
-        """False for a start, which uses only the description, the steps and the state of the plan."""
+        """False for a start, which uses only the description, the steps, the state and the risks of the plan."""
+        self.assesses = assesses
+        """False if the caller accepts all risks, so that the plan need not look for any."""
+
+    def risks_of(self, changes: Sequence[Change]) -> list[Risk]:
+        """Return the risks that these changes would have now."""
+        return [Risk.from_plain(risk) for risk in self.impact_of(changes).get("risks", ())]
+
+    def impact_of(self, changes: Sequence[Change]) -> Mapping[str, Any]:
+        """Return the impact of these changes. It is empty if they would be refused, which their step then reports."""
+        if self.assesses and changes:
+            with contextlib.suppress(Failed):
+                return self.call(api.configuration.suppose([*changes]))["impact"]
+        return {}
 
     def lock(self, kind: str, name: str) -> None:
         """Lock an object by its stored name. Raises Failed if another operation has it.

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.api.requests import Plain, StartType, plain
+from clussvc.api.requests import Plain, StartType, encoded, plain
 from clussvc.model.messages import Message
 from clussvc.model.operations import Lock, Operation, PlannedStep, Progress
+from clussvc.model.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.operations.arguments import pack, pack_for_log, public, redactor_of, require_size
 from clussvc.operations.cluster import Connection, Failed
 from clussvc.operations.kind import Plan, Planner, kind_of
@@ -29,12 +30,18 @@ def new_operation(
     arguments: Plain,
     require_free: Callable[[Lock], None],
     *,
+    accepted: Collection[str],
     in_client: bool = False,
 ) -> Operation:
-    """Plan an operation, and return its record without a number or an author. Raises Failed."""
+    """Plan an operation, and return its record without a number or an author.
+
+    Raises Failed, also if one of its risks is not ``accepted``.
+    """
     packed = pack(arguments) if in_client else pack_for_log(declared, arguments)
-    planner = Planner(connection, require_free, is_preview=False)
+    planner = Planner(connection, require_free, is_preview=False, assesses=ALL not in accepted)
     plan = _plan(planner, declared, arguments)
+    if refusal := risk_refusal(_risks(plan, declared, arguments), accepted):
+        raise Failed(refusal.status, refusal.message, refusal.code)
     known, steps = kind_of(declared).steps, []
     shown = public(declared, arguments)
     for action, parameter in plan.steps:
@@ -70,16 +77,27 @@ def preview(
     planner = Planner(connection, require_free, is_preview=True)
     plan = _plan(planner, declared, arguments)
     redact = redactor_of(declared, arguments).redact_nested
+    risks = _risks(plan, declared, arguments)
     return {
         "description": redact(plan.description),
         "steps": [action.__name__ for action, _ in plan.steps],
         "locks": [str(lock) for lock in planner.locks],
-        "risks": redact(plan.risks),
+        "risks": [risk.text for risk in risks],
+        "risk_details": [*map(encoded, risks)],
         "warnings": redact(plan.warnings),
         "notes": redact(plan.notes),
         "changes": plain(plan.changes),
         "details": redact(plan.details),
     }
+
+
+def _risks(plan: Plan, declared: StartType[Any], arguments: Plain) -> list[Risk]:
+    """Return the plan's risks with their kinds, and without the secrets among the arguments."""
+    redact = redactor_of(declared, arguments).redact
+    kind = declared.risks[0] if declared.risks else RiskKind.LOSES_DATA
+    code = declared.method.replace("_", "-")
+    risks = (Risk.of(kind, code, risk) if isinstance(risk, str) else risk for risk in plan.risks)
+    return [*dict.fromkeys(Risk.of(risk.kind, risk.code, redact(risk.text)) for risk in risks)]
 
 
 def _plan(planner: Planner, declared: StartType[Any], arguments: Plain) -> Plan:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
+from clussvc.api.support.risks import HARMLESS, NODE_OUTAGE, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -24,17 +25,17 @@ if TYPE_CHECKING:
 OBJECT: Final = ApiObject("Patch")
 
 
-@OBJECT.operation(Role.OPERATOR, ".operations")
+@OBJECT.operation(Role.OPERATOR, ".operations", risks=NODE_OUTAGE, accepted_by=Role.ADMINISTRATOR)
 def run(nodes: list[str] | None = None) -> OperationRow:
     """Patch these nodes, or all, with the stored settings."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", risks=NODE_OUTAGE)
 def run_with(settings: dict[str, str], nodes: list[str] | None = None, force: bool = False) -> OperationRow:
     """Like ``run``, but override settings such as ``PatchCommand``. ``force`` accepts the outages of the preview."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", risks=HARMLESS)
 def run_scheduled(start_ms: int, end_ms: int, missed: str = "") -> OperationRow:
     """Patch all nodes in the window that is due, or record why it was ``missed``. The coordinator sends this."""
 
@@ -84,21 +85,21 @@ def failbacks(name: str, groups: list[str] | None = None, wait_s: int = 0) -> li
     """Return the groups that will fail back to the node within ``wait_s``, and those of ``groups`` that are moving."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def hand_over(name: str, later: list[str]) -> None:
     """Steps of a run only: pause the node, move its failover groups, and drain its load-balancing hosts."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=OUTAGE)
 def stop_rest(name: str, later: list[str], groups: list[str]) -> None:
     """Steps of a run only: stop the node's instances and these failover groups until they are brought back."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def bring_back(name: str, hosts: bool) -> None:
     """Steps of a run only: let the stopped groups return to the paused node, with ``hosts`` also for load balancing."""
 
 
-@OBJECT.query(Role.OPERATOR, nature="action")
+@OBJECT.query(Role.OPERATOR, nature="action", risks=HARMLESS)
 def job(name: str, action: str) -> PatchJob:
     """Steps of a run only: start a job on the node unless it has been started, and return its state."""

@@ -4,6 +4,7 @@
 from typing import TYPE_CHECKING, Final, NotRequired, TypedDict
 
 from clussvc.api.requests import ApiObject
+from clussvc.api.support.risks import DATA_LOSS, HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -54,11 +55,11 @@ def authority(group: str) -> str:
     """Return the CA certificate (PEM) with which clients verify the servers of the service."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild", risks=DATA_LOSS)
 def rebuild(group: str, node: str) -> "OperationRow":
     """Set the data of one replica aside, and wait until it has copied the primary."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".restore_tests.operations")
+@OBJECT.operation(Role.ADMINISTRATOR, ".restore_tests.operations", risks=HARMLESS)
 def test_restore(group: str, node: str | None = None) -> "OperationRow":  # noqa: PT028 -- a request
     """Restore the newest backup into a scratch directory on a standby or on ``node``, check it, and remove it."""

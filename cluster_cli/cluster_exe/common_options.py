@@ -26,7 +26,7 @@ def hold(session: Session, line: Invocation) -> Screen:
 
 
 WAIT = modifier("/wait[:SECONDS]", "Wait for the outcome; without a number, wait indefinitely.")
-YES = modifier("/yes", "Do not ask for confirmation if the change would cause an outage.").of(*ANY_CHANGE)
+YES = modifier("/yes", "With any change: accept its risks without a question.").of(*ANY_CHANGE)
 HELP = modifier("/help|?", "Show this help.").of(*ANY_ACTION)
 REASON = modifier('/reason:"TEXT"', "With any change: a reason, which the event history records with your name.").of(
     *ANY_CHANGE, may_be_empty=True
@@ -48,6 +48,7 @@ COMMON = (
         run=properties.run,
     ),
     modifier("/usedefault", "With /prop or /priv: reset the named properties.").of(*LISTINGS),
+    YES,
     REASON,
     WHAT_IF,
     HELP,

@@ -9,10 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF
+from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF, YES
 from cluster_cli.cluster_exe.spec import (
     ANY_ACTION,
-    ANY_CHANGE,
     Invocation,
     ObjectSpec,
     OptionSpec,
@@ -26,8 +25,6 @@ from cluster_cli.commands.declaration import IGNORED, Command, Parameter, comman
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
-
-_YES = modifier("/yes", "Make the change even if it is risky.").of(*ANY_CHANGE)
 
 
 def object_of(word: str) -> ObjectSpec:
@@ -49,7 +46,7 @@ def object_of(word: str) -> ObjectSpec:
     waiting = [WAIT.of(*ANY_ACTION)]
     if any(declared.name == WAIT.name for declared in actions):
         actions, waiting = [*map(_with_seconds, actions)], []
-    options = (*actions, *modifiers.values(), *waiting, _YES, REASON, WHAT_IF, HELP)
+    options = (*actions, *modifiers.values(), *waiting, YES, REASON, WHAT_IF, HELP)
     subject = find_subject(word)
     assert subject is not None
     return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, subject.help, _run)
@@ -88,7 +85,7 @@ def _run(session: Session, line: Invocation) -> Screen:
     if missing := required[len(line.args) :]:
         raise UsageError(f"/{line.action.name} needs {missing[0].name.upper()} before it.")
     session.force = session.confirmed
-    session.on_risk = "proceed" if session.force else "refuse"
+    session.refuse_instead_of_asking()
     return _call(declared_command(words), session, line, [*line.args])
 
 

@@ -29,7 +29,7 @@ from cluster_cli.commands import DERIVED, is_derived
 from cluster_cli.commands.services import running
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
-from cluster_cli.session import FAILURES, CommandFailed, Session, report_of, wait_limit
+from cluster_cli.session import ACCEPTED_BY_WINDOWS, FAILURES, CommandFailed, Session, report_of, wait_limit
 
 BAD_SYNTAX = Win32.INVALID_PARAMETER
 
@@ -46,6 +46,14 @@ _SINGLE_CLUSTER_OPTIONS: Final = (
     "follow",
 )
 """Options that need a single cluster: a second would overwrite the first one's output, or never get its turn."""
+
+_ALWAYS_CONFIRMED = frozenset(
+    {
+        *("group add-dependency", "rebalance", "stop", "node set-attribute", "node delete-attribute"),
+        *("resource disable", "resource add-dependency", "resource remove-dependency", "resource set-dependencies"),
+    }
+)
+"""Commands whose risks cluster.exe did not accept, mostly because it lacked them. Each risk needs /yes."""
 
 
 def execute(
@@ -189,6 +197,7 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
         message = f"/{action.name} does not support /whatif; nothing was done."
         raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
     session.confirmed, session.force = invocation.has("yes"), invocation.has("force")
+    session.implied = frozenset() if action.command in _ALWAYS_CONFIRMED else ACCEPTED_BY_WINDOWS
     session.waits = invocation.has("wait") and _may_wait(invocation)
     session.timeout_s = wait_limit(invocation.argument("wait"), given=session.waits, default_s=None)
     if invocation.redundant:

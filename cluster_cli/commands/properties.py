@@ -26,10 +26,6 @@ from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 _WITH_UNIT: Final = r"(?i)\s*-?[0-9][0-9.]* ?[a-z]"
-_MAY_STOP_GROUPS: Final = frozenset(
-    {"firmdependencies", "firmlocaldependencies", "nodeconditions", "enabled", "priority", "uses", "limits"}
-)
-"""The common properties whose new value can stop a running group, or let a waiting group displace one."""
 
 SETTINGS: Final = argument("settings", SETTING, required=False, many=True)
 PARAMETERS: Final = option(
@@ -94,9 +90,6 @@ def store(
     changes = _marks(session, owner, values) if values.secret else []
     if common_names:
         changes.append(owner.set(values.common, reset_common, private=False))
-        is_risky = not _MAY_STOP_GROUPS.isdisjoint(map(str.casefold, common_names))
-        if is_risky and owner.kind in ("group", "node", "resource") and not session.whatif:
-            session.assess(changes[-1:])
     if private_names:
         changes.append(owner.set(values.private, reset_private, private=True))
     session.change_all(changes)

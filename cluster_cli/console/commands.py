@@ -8,7 +8,9 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
-from clussvc.api.requests import Change, declaration_of
+from clussvc.api.requests import Change
+from clussvc.model.messages import Message
+from clussvc.model.risks import Risk
 from clussvc.model.security.secrets import MASK
 from cluster_cli.commands import preview
 from cluster_cli.commands.administration import configuration
@@ -36,19 +38,20 @@ def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
         raise UsageError(f"One change may have 1 to {CHANGES_AT_ONCE} commands.")
     session.reason = str(request.get("reason", ""))
     session.whatif = bool(request.get("whatif") or request.get("echo"))
+    session.accepted = set(map(str, request.get("accept", ())))
     with contextlib.closing(Transfers(session)) as transfers:
         try:
             calls = [Call(command, transfers) for command in request["commands"]]
             session.base_on(request.get("unchanged", ()))
             with confined(str(session.socket_path), transfers.directory):
-                screen, changes = _run(session, calls, echo=bool(request.get("echo")))
+                screen = _run(session, calls, echo=bool(request.get("echo")))
         except OperationRuns as started:
-            return {**reply(session, _NOTHING, _lines(session, calls, _NOTHING, [])), "operation": started.number}
+            return {**reply(session, _NOTHING, _lines(session, calls, _NOTHING)), "operation": started.number}
         except FAILURES as error:
             report = report_of(error)
             message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
-            raise CommandRefused(replace(report, message=message)) from error
-        answer = reply(session, screen, _lines(session, calls, screen, changes), calls)
+            raise CommandRefused(replace(report, message=Message.of_parts([message], report.fields))) from error
+        answer = reply(session, screen, _lines(session, calls, screen), calls)
         answer["notes"] = [*map(transfers.with_names, answer["notes"])]
         return {**answer, "content": transfers.downloaded()}
 
@@ -65,28 +68,27 @@ def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Ca
         "text": text,
         "data": data,
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
-        "risks": [*dict.fromkeys(session.risks)][:NOTES_MAX],
+        "risks": [risk.to_plain() for risk in _risks(session, screen)],
         "status": screen.status,
         "problem": render.printable(screen.failure) or text if failed else "",
     }
 
 
-def _run(session: PageSession, calls: Sequence[Call], *, echo: bool) -> tuple[Screen, list[Change]]:
-    """Return the screen, and the changes that were collected for it."""
+def _run(session: PageSession, calls: Sequence[Call], *, echo: bool) -> Screen:
     first = calls[0]
     if calls[1:]:
         return _run_together(session, calls)
     if not session.whatif:
-        return running.run(session, lambda: first.run(session)), []
+        return running.run(session, lambda: first.run(session))
     if first.command.effect != "change":  # It has no dry run.
-        return _NOTHING, []
+        return _NOTHING
     screen, changes = _dry_run(session, first, only_collect=echo)
     if echo:
-        return _NOTHING, changes
-    return _preview(session, changes) if changes else screen, changes
+        return _NOTHING
+    return _preview(session, changes) if changes else screen
 
 
-def _run_together(session: PageSession, calls: Sequence[Call]) -> tuple[Screen, list[Change]]:
+def _run_together(session: PageSession, calls: Sequence[Call]) -> Screen:
     if any(call.command.effect != "change" for call in calls):
         raise UsageError("Only changes of the configuration can be combined.")
     changes: list[Change] = []
@@ -98,11 +100,11 @@ def _run_together(session: PageSession, calls: Sequence[Call]) -> tuple[Screen, 
         changes += collected
     session.whatif = whatif
     if whatif:
-        return _preview(session, changes), changes
+        return _preview(session, changes)
     if len(changes) > CHANGES_AT_ONCE:
         raise UsageError(f"These commands make more than {CHANGES_AT_ONCE} changes; run them one by one.")
     session.change_many(changes)
-    return Screen(text="", data={"changed": True}), changes
+    return Screen(text="", data={"changed": True})
 
 
 def _dry_run(session: PageSession, call: Call, *, only_collect: bool) -> tuple[Screen, list[Change]]:
@@ -118,15 +120,19 @@ def _preview(session: PageSession, changes: Sequence[Change]) -> Screen:
     return preview.what_if(session)
 
 
-def _lines(session: PageSession, calls: Sequence[Call], screen: Screen, changes: Sequence[Change]) -> str:
+def _lines(session: PageSession, calls: Sequence[Call], screen: Screen) -> str:
     """Return the equivalent commands, with --force if a terminal would refuse them without it."""
-    is_risky = _has(screen, "impact") and screen.data["impact"]["risky"]
-    # For a change with its own argument "force", the option overrides a check that the console has not overridden.
-    overrides = any("force" in declaration_of(change).parameters for change in changes)
-    force = bool(session.risks) or (is_risky and not overrides)
+    force = bool(_risks(session, screen) or session.accepted)
     values = screen.data["values"] if _has(screen, "values") else ()
     secret = [value["name"].removeprefix(previews.PRIVATE) for value in values if value["new"] == MASK]
     return "\n".join(call.line(reason=session.reason, force=force, secret=secret) for call in calls)
+
+
+def _risks(session: PageSession, screen: Screen) -> list[Risk]:
+    """Return the risks that the dialog shows, and then accepts."""
+    impact = screen.data["impact"] if _has(screen, "impact") else None
+    simulated = map(Risk.from_plain, impact.get("risks", ()) if impact and session.whatif else ())
+    return [*dict.fromkeys((*session.risks, *simulated))]
 
 
 def _has(screen: Screen, key: str) -> bool:

@@ -234,7 +234,8 @@ class Console:
             return 503, {"error": "Too many pages are open on this node; use another node."}
         except (CommandRefused, CommandFailed) as refused:
             ended = refused.report.code == "session-ended"
-            problem = {"error": refused.report.message, "code": refused.report.code}
+            problem: dict[str, Any] = {"error": refused.report.message, "code": refused.report.code}
+            problem["risks"] = refused.report.fields.get("risks", [])
             return self._unauthorized(SESSION_ENDED) if ended else (200, problem)
         except ClusterError as error:
             return 200, {"error": error.message}

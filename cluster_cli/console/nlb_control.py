@@ -20,6 +20,7 @@ from cluster_cli.session import WhatIfStop
 def run(session: PageSession, command: str, farm: str, host: str, request: Mapping[str, Any]) -> dict[str, Any]:
     """Run or preview a control command, such as ``drainstop``, for all port rules."""
     session.reason, session.whatif = str(request.get("reason", "")), bool(request.get("whatif") or request.get("echo"))
+    session.accepted = set(map(str, request.get("accept", ())))
     cluster = common.single(session.call(api.nlb.clusters(farm)))
     with contextlib.suppress(WhatIfStop):
         screen = describe_control(command, [(cluster, control_hosts(session, cluster["name"], command, host))])

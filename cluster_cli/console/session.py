@@ -6,11 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.admin.client import ClusterClient
+from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
 from clussvc.api.support.arguments import Shown
 from clussvc.api.support.roles import Role
 from clussvc.compat.win32 import Win32
+from clussvc.model.risks import Risk, risks_report, unaccepted
 from clussvc.packages import guard
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.session import CommandFailed, Session, WhatIfStop
@@ -37,16 +38,16 @@ class OperationRuns(Exception):
 class PageSession(Session):
     """Acts on behalf of a signed-in user, whose role the service checks.
 
-    The dialog has shown the risks, so they stop no change. ``force`` stays false, because it also overwrites disks.
+    It accepts only the risks that the dialog has shown. The refusal of another one makes the dialog show that too.
     """
 
     def __init__(self, socket_path: str, session_id: str, address: str) -> None:
-        super().__init__(socket_path=socket_path, json=True, linux=True, on_risk="proceed", print_warning=self.note)
+        super().__init__(socket_path=socket_path, json=True, linux=True, asks=False, print_warning=self.note)
         self._behalf = [session_id, address]
         self.only_collects = False
         """A dry run ends once its changes are collected."""
-        self.risks: list[str] = []
-        """The risks for which a terminal would have needed --force."""
+        self.risks: list[Risk] = []
+        """The risks of a previewed operation."""
 
     @property
     def client(self) -> ClusterClient:
@@ -103,11 +104,10 @@ class PageSession(Session):
     def require_terminal(self) -> None:
         raise only_in_a_terminal()
 
-    def require_force(self, risk: str) -> None:
-        self.risks.append(risk)
-
-    def accept_risks(self, risks: Sequence[str]) -> None:
+    def accept_risks(self, risks: Sequence[Risk]) -> None:
         self.risks += risks
+        if not self.whatif and (left := unaccepted(risks, self.accepted)):
+            raise CommandRefused(risks_report(left, "confirm again"))
 
     def note(self, sentence: str) -> None:
         self._notes.append(sentence)

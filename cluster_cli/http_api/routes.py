@@ -49,6 +49,7 @@ _NAMES_OBJECT: Final = ("name", "node", "group", "network", "type", "object", "i
 _OPTIONS: Final = {
     "fresh": (bool, False, "Include every change that was acknowledged before this request. Needs quorum."),
     "reason": (str, "", "Why the change is made. It is recorded in the event history."),
+    "accept": (tuple[str, ...], (), "The risks to accept, by kind, code or id. A refusal lists them in fields.risks."),
 }
 """The type, default and description of the arguments that the service accepts beside the declared ones."""
 
@@ -76,7 +77,9 @@ class Route:
         self.path = f"{BASE}/{self.name}"
         self.takes_request_id = not isinstance(declaration, QueryType)
         self.hints = type_hints(declaration)
-        self._option = "reason" if self.takes_request_id else "fresh"
+        self._options = ["reason", "accept"] if self.takes_request_id else ["fresh"]
+        if declaration.risks and not self.takes_request_id:
+            self._options.append("accept")
         self._previews_batch = not self.takes_request_id and list[Change] in self.hints.values()
         self.title = declaration.object + declaration.method.title().replace("_", "")
         self.body = _struct(f"{self.title}Arguments", self._fields())
@@ -96,12 +99,13 @@ class Route:
             elif dataclasses.is_dataclass(default):
                 default = msgspec.field(default_factory=_body_type(hint))
             fields.append(_field(name, hint, default))
-        if self._option not in self.declaration.parameters:
-            kind, default, description = _OPTIONS[self._option]
-            fields.append((self._option, Annotated[kind, msgspec.Meta(description=description)], default))
+        for option in (option for option in self._options if option not in self.declaration.parameters):
+            kind, default, description = _OPTIONS[option]
+            fields.append((option, Annotated[kind, msgspec.Meta(description=description)], default))
         if self._previews_batch:
             ignored = msgspec.Meta(description="Ignored, so that the body of a batch can be previewed as it is.")
             fields.append(("reason", Annotated[str, ignored], ""))
+            fields.append(("accept", Annotated[tuple[str, ...], ignored], ()))
         return fields
 
     def _implied_default(self, name: str) -> Any:
@@ -143,7 +147,7 @@ class Route:
         values = self.declaration.defaults | values
         declared = [self._for_service(name, values.pop(name)) for name in self.declaration.parameters]
         if self._previews_batch:
-            del values["reason"]
+            del values["reason"], values["accept"]
         return Arguments(declared, {name: value for name, value in values.items() if value})
 
     def _check_names_and_properties(self, given: dict[str, Any]) -> None:
@@ -172,7 +176,7 @@ class Route:
         """Return this change in the service's format for batches. Raises ApiError."""
         arguments = self._converted(given, strict=True)
         if arguments.options:
-            raise bad_argument(f"{self.name}: give the reason for the whole batch, not for one of its changes.")
+            raise bad_argument(f"{self.name}: give reason and accept for the whole batch, not for one of its changes.")
         return [self.declaration.object, self.declaration.method, arguments.declared, {}]
 
 

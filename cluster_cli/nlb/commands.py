@@ -22,7 +22,16 @@ from cluster_cli.nlb import health, waiting
 from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, NlbInvocation, Shape
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
-from cluster_cli.session import FAILURES, STATUS_PENDING, CommandFailed, Session, UsageError, report_of, wait_limit
+from cluster_cli.session import (
+    ACCEPTED_BY_WINDOWS,
+    FAILURES,
+    STATUS_PENDING,
+    CommandFailed,
+    Session,
+    UsageError,
+    report_of,
+    wait_limit,
+)
 
 OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
 STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013
@@ -101,6 +110,7 @@ def _control(invocation: NlbInvocation, session: Session) -> Screen:
     limit_s = wait_limit(invocation.options.get("wait"), given=waits, default_s=None)
     deadline_s = None if limit_s is None else time.monotonic() + limit_s
     session.confirmed = session.confirmed or "yes" in invocation.options
+    session.implied = ACCEPTED_BY_WINDOWS
     clusters = _clusters(invocation, session)
     if waits:
         session.call(api.nlb.health(clusters[0]["name"]))  # Refuse before the change if the node cannot report it.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -10,7 +9,6 @@ from typing import Any, Final
 from clussvc import api
 from cluster_cli import commands
 from cluster_cli.nlb.syntax import NlbInvocation
-from cluster_cli.output import impact
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session
 
@@ -40,8 +38,7 @@ def delete(invocation: NlbInvocation, session: Session) -> Screen:
     """Take a farm offline, and delete it. Its group is deleted too if that leaves it empty."""
     whole_group = "all" in invocation.options
     plan = session.call(api.nlb.deletion(invocation.args[0], whole_group))
-    if "yes" not in invocation.options:
-        _confirm(session, plan)
+    session.confirmed = "yes" in invocation.options
     commands.operation.complete(session, api.nlb.stop_and_delete(plan["name"], whole_group))
     return deleted(plan)
 
@@ -55,41 +52,3 @@ def deleted(plan: Mapping[str, Any]) -> Screen:
     elif plan["kept"]:
         lines.append(f"The group {group} remains, with: {', '.join(plan['kept'])}.")
     return Screen(text="\n".join(lines), data=plan)
-
-
-def deletion_risks(session: Session, plan: Mapping[str, Any]) -> list[str]:
-    """Return what a deletion would interrupt."""
-    running = _running_resources(session, plan)
-    risks = [f"{plan['name']} is serving clients on {', '.join(plan['serving'])}."] if plan["serving"] else []
-    risks += [f"These resources are running: {', '.join(running)}."] if running else []
-    if not risks and _connections(session, plan["name"]):
-        risks = [f"{plan['name']} still has open connections."]
-    return risks
-
-
-def _running_resources(session: Session, plan: Mapping[str, Any]) -> list[str]:
-    return [each for each in plan["resources"] if each != plan["name"] and not _stopped(session, [each])]
-
-
-def _confirm(session: Session, plan: Mapping[str, Any]) -> None:
-    risks = deletion_risks(session, plan)
-    if not risks:
-        return
-    if not session.json and impact.at_terminal():
-        if impact.ask(f"{' '.join(risks)} Stop and delete?"):
-            return
-        raise CommandFailed(STATUS_CANCELLED, "Nothing was deleted.", "not-confirmed")
-    drain = shlex.join(["nlb", "drainstop", plan["name"], "/wait"])
-    running = _running_resources(session, plan)
-    remedy = f"Run '{drain}' first, or add /yes." if not running else "Add /yes to stop and delete them."
-    raise CommandFailed(STATUS_CANCELLED, f"{' '.join(risks)} Nothing was deleted. {remedy}", "not-confirmed")
-
-
-def _connections(session: Session, name: str) -> int:
-    return sum(each["connections"] or 0 for each in session.call(api.nlb.health(name))[0]["hosts"])
-
-
-def _stopped(session: Session, resources: Sequence[str]) -> bool:
-    found = [one for name in resources for one in session.call(api.resource.status(name))]
-    states = {each["state"] for one in found for each in one["instances"] or [one]}
-    return states <= {"Offline", "Failed"}

@@ -14,7 +14,7 @@ _KINDS: Final = {"fence": "fence device", "resourcetype": "resource type"}
 def sections(impact: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
     """Return the impact as titled lists, of which some may be empty."""
     affected = {
-        key: [f"{one['group']} on {one['node']}: {', '.join(_cut(one['resources']))}" for one in impact[key]]
+        key: [f"{one['group']} on {one['node']}: {', '.join(cut(one['resources']))}" for one in impact[key]]
         for key in ("stops", "starts")
     }
     moves = [
@@ -26,22 +26,18 @@ def sections(impact: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
         for one in impact["deletes"]
     ]
     found = [
-        ("Would stop:", _cut(affected["stops"])),
-        ("Would start:", _cut(affected["starts"])),
-        ("Would move:", _cut(moves)),
-        ("Would be deleted:", _cut(deletes)),
-        ("Warnings:", _cut([one["text"] for one in impact["warnings"]])),
+        ("Would stop:", cut(affected["stops"])),
+        ("Would start:", cut(affected["starts"])),
+        ("Would move:", cut(moves)),
+        ("Would be deleted:", cut(deletes)),
+        ("Warnings:", cut([one["text"] for one in impact["warnings"]])),
     ]
     calm = not (impact["stops"] or impact["moves"] or impact["deletes"])
     return [("", ["Nothing would stop, move or be deleted."] if calm else []), *found]
 
 
-def risks(impact: Mapping[str, Any]) -> list[str]:
-    """Return the sentences that say why the operation needs a confirmation; none if it does not."""
-    return _cut([one["text"] for one in impact["warnings"] if one["risky"]])
-
-
-def _cut(lines: list[str]) -> list[str]:
+def cut(lines: list[str]) -> list[str]:
+    """Return the first lines, and a count of the others."""
     return [*lines[:LINES_MAX], f"... and {len(lines) - LINES_MAX} more"] if lines[LINES_MAX:] else lines
 
 

@@ -13,7 +13,6 @@ _BY_CODE: Final = {
     "bad-document": ExitCode.USAGE,
     "no-quorum": ExitCode.UNAVAILABLE,
     "not-confirmed": ExitCode.NEEDS_FORCE,
-    "may-lose-commits": ExitCode.NEEDS_FORCE,
 }
 _BY_STATUS: Final = {
     0: ExitCode.SUCCESS,

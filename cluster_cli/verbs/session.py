@@ -43,13 +43,13 @@ class LinuxSession(Session):
             whatif=bool(common.get("dry_run")),
             force=force,
             confirmed=force,
-            on_risk="proceed" if force else "refuse",
             watches_programs=bool(common.get("wait")) or waits_by_default,
             waits=has_wait_option or waits_by_default,
             waits_by_default=waits_by_default,
             timeout_s=0 if self._no_wait else timeout_s,
             print_progress=self._print_progress,
         )
+        self.refuse_instead_of_asking()
         self._progress = Progress(sys.stderr)
         self._announced: set[str] = set()
         self._paint = terminal.painter(sys.stdout)

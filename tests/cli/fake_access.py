@@ -412,9 +412,9 @@ class FakeAccess:
         """Accept every URL, and every path below /mnt as a share that no node serves."""
         if not path.startswith("/mnt/") and not force and not credential:
             raise ClusterError(
-                "witness-refused",
+                "witness-doubtful",
                 f"{path} is on a local file system (ext4), but a witness must survive the loss of any node;"
-                " choose another share, or use /force to accept it",
+                " choose another share",
             )
         self.witnesses.append((path, token))
 

@@ -63,7 +63,7 @@ class FakeConsole:
 
     def change_many(self, changes: list[Change]) -> None:
         """Make many changes beside the console, in batches."""
-        with contextlib.closing(Session(socket_path=self.socket, on_risk="proceed")) as session:
+        with contextlib.closing(Session(socket_path=self.socket, accepted={"all"})) as session:
             session.change_many(changes)
 
 

@@ -13,7 +13,7 @@ from cluster_cli.cluster_exe.execution import run_command
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.commands.services import moving
 from cluster_cli.output import impact
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 from tests.cli.configuration.test_restore import cluster
 
 pytestmark = pytest.mark.suite("loopback")
@@ -42,8 +42,8 @@ def answer(monkeypatch):
     return typed
 
 
-def run(cluster, line, on_risk="proceed"):
-    session = Session(socket_path=cluster.socket, json=True, on_risk=on_risk, whatif="/whatif" in line)
+def run(cluster, line):
+    session = Session(socket_path=cluster.socket, json=True, accepted={"all"}, whatif="/whatif" in line)
     try:
         return run_command(parse(shlex.split(line)), session).data
     finally:
@@ -70,22 +70,6 @@ def test_a_restore_shows_the_running_group_before_its_question(running, answer):
     output = running(f"/restore:{running.access.history(after=0, limit=1)[0].cursor}", status=CANCELLED)
     assert output.count("[y/N]") == 1
     assert output.index("Group WEB is running and would be stopped and deleted.") < output.index("[y/N]")
-
-
-def test_new_forms_are_refused_without_force(running):
-    stopping = running.file("groups: {WEB: {Resources: {APP: {PersistentState: 0}}}}")
-    running.access.kill("NODE3")
-    running.access.replies["NODE2"] = PORT_TAKEN
-    before = running.access.config()
-    for line in ("res APP /delete", "node NODE2 /stop", "group WEB /moveto:NODE2", f"/apply:{stopping} /yes"):
-        assert run(running, f"{line} /whatif")["impact"]["risky"]
-        with pytest.raises(CommandFailed, match="add /yes") as refused:
-            run(running, line, "refuse")
-        assert refused.value.report.code == "needs-force"
-    assert before is running.access.config()
-
-    for harmless in ("group WEB /offline", "group WEB /moveto:NODE2", "res APP /delete"):
-        run(running, harmless, "refuse")
 
 
 def test_a_silent_node_does_not_count_for_quorum(running):
@@ -125,14 +109,6 @@ def test_a_drain_mentions_the_built_in_group_only_if_it_has_resources(running):
 
     running("node NODE2 /resume", 'res IP /create /group:"Cluster Group" /type:"Generic Application"')
     assert "Cluster Group: NODE1 -> NODE2" in running("node NODE1 /stop /whatif")
-
-
-def test_the_api_neither_checks_nor_asks(running):
-    running.access.replies = {"NODE2": PORT_TAKEN, "NODE3": PORT_TAKEN}
-    with connect(socket_path=running.socket) as client:
-        client.change("Node", "drain", "NODE1")
-        assert running.group("WEB").owned != 1
-        client.change("Resource", "delete", "APP")
 
 
 def test_explain_asks_the_other_nodes_before_it_allows_a_shutdown(running):

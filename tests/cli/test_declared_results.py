@@ -166,7 +166,7 @@ def rich_cluster(directory):
 def ask(access, query):
     caller = Caller(who="root", role=Role.ADMINISTRATOR, local=True, certificate="certificate")
     handler = HANDLERS[query.object](access, caller, HANDLERS)
-    return json.loads(json.dumps(getattr(handler, query.method)(*plain(query.args))))
+    return json.loads(json.dumps(getattr(handler, query.method)(*plain(query.args), **query.kwargs)))
 
 
 @pytest.mark.parametrize("state", ["healthy", "node down", "no quorum"])
@@ -187,7 +187,7 @@ def test_every_answer_has_the_declared_type(state, tmp_path):
     refusals = {}
     for query in queries:
         access.read_only_switch = "fixquorum" if query.method == "force_quorum" and access.quorum else ""
-        answer = ask(access, query)
+        answer = ask(access, query._replace(kwargs={"accept": ["all"]}) if declaration_of(query).risks else query)
         if "report" in answer:
             refusals[declaration_of(query).name] = answer["report"]
         else:

@@ -216,7 +216,7 @@ def test_forcecleanup_resets_a_node(tmp_path: Path) -> None:
     assert config.exists()
 
     done = run("node", "node1", "/force", "/wait:5", **where)
-    assert (0, "") == (done.returncode, done.stderr)
+    assert done.returncode == 0 and "would be deleted" in done.stderr
     lines = done.stdout.splitlines()
     assert f"Removed {config}" in lines and f"Removed {tmp_path / 'data' / 'keys'}" in lines
     assert "The cluster T had no other node, so it is gone." in lines

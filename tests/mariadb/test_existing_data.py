@@ -54,7 +54,7 @@ def test_a_stale_node_is_not_promoted_after_a_forced_quorum(database):
     mount_disk(stale)
     stale.start_service(f"/forcequorum:{stale.name}")
     for node in others:
-        database.command("node", node.name, "/confirmdown")
+        database.command("node", node.name, "/confirmdown", "/yes")
 
     database.wait_for_text("may be the newest", "status")
     for node in others:

@@ -62,11 +62,12 @@ class World:
         self.access = access or FakeAccess()
         self.access.runs_operations = False
 
-    def send(self, request, *, role=Role.ADMINISTRATOR, who="ann", request_id=None):
+    def send(self, request, *, role=Role.ADMINISTRATOR, who="ann", request_id=None, accept=("all",)):
         """Send any request to its handler, and return the result. Raises Failed."""
         connection = HandlerConnection(self.access, Caller(who=who, role=role), HANDLERS)
         first = () if isinstance(request, Query) else (request_id or os.urandom(8).hex(),)
-        return connection._invoke(request, (*first, *request.args), request.kwargs)
+        consent = {"accept": accept} if first else {}
+        return connection._invoke(request, (*first, *request.args), request.kwargs | consent)
 
     def events(self, name):
         """Return the events with that name."""

@@ -70,7 +70,7 @@ def test_the_active_node_wins_a_split_and_keeps_its_processes(two: tuple[Cluster
     idle.mute()
     idle.start_service()
     eventually(lambda: cluster.node_states(idle).get(idle.name) == "No Quorum", "the fenced node has started")
-    refused = idle.cluster("node", active.name, "/confirmdown")
+    refused = idle.cluster("node", active.name, "/confirmdown", "/yes")
     assert refused.returncode
     assert "may not break the tie" in refused.stdout + refused.stderr
     assert strip.switched == [idle.name]

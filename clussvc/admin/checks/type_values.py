@@ -34,6 +34,7 @@ from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration, check_kinds, complete_private
 from clussvc.model.resources.traits import Capability
+from clussvc.model.risks import Risk, RiskKind
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.strictness import creation_notes
@@ -57,11 +58,14 @@ class _Outcome:
     """Why a check has not finished."""
 
 
-def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
+def type_refusal(
+    access: ClusterAccess, config: Config, update: Update, notes: list[str], risks: list[Risk]
+) -> Report | None:
     """Return the first objection of a type to the update, or None.
 
-    Checks that could not run, and when the change takes effect, are added to ``notes``. A timeout refuses it.
-    A restore is never refused for these reasons, because the cluster has accepted its values before.
+    Checks that could not run, and when the change takes effect, are added to ``notes``, and what the types want
+    accepted to ``risks``. A timeout refuses it. A restore is never refused for these reasons, because the cluster has
+    accepted its values before.
     """
     refusal = mistake_refusal(config, update, notes)
     if isinstance(access, DryRun) and access.rolling_back:
@@ -77,6 +81,10 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
             refusal = refusal or timeout_refusal(config, resource, outcome.timeout)
         advice = (verdict for verdict in verdicts if verdict.kind in ("warning", "note"))
         notes += (f"{verdict.sentence(resource.name)} {verdict.remedy}".rstrip() for verdict in advice)
+        risky = (verdict for verdict in verdicts if verdict.kind == "risk")
+        risks += (
+            Risk.of(RiskKind(verdict.risk_kind), verdict.code, verdict.sentence(resource.name)) for verdict in risky
+        )
         effects = [verdict.text for verdict in verdicts if verdict.kind == "effect"]
         notes += effect_notes(config, resource, remarks, effects)
         notes += creation_notes(config, resource)

@@ -2,21 +2,50 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from clussvc.admin.checks.quorum_checks import refusal_without_quorum, witness_problems
 from clussvc.global_update.updates import SetWitness, SetWitnessCredential
 from clussvc.model import reports
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.messages import Flag, Message, Suggestion
+from clussvc.model.messages import Flag, Suggestion
 from clussvc.model.reports import Report
-from clussvc.model.voting.witness import WITNESS_PATH_LENGTH_MAX, Witness
+from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.voting.witness import WITNESS_DOUBTFUL, WITNESS_PATH_LENGTH_MAX, Witness
 from clussvc.model.voting.witness_url import daemon_client_name, is_store_url, parse_store_url
 from clussvc.ports import ClusterAccess
 
+Consent = Callable[[Risk], None]
+"""Raises unless the caller accepts the risk."""
+
+
+def removal_risks(config: Config) -> list[Risk]:
+    """Return the risk of removing the witness, if nothing else would break a tie."""
+    voters = sum(node.voter for node in config.nodes.values())
+    if not config.witness.path or voters % 2 or (config.fencing_tie_breaker and len(config.nodes) == 2):
+        return []
+    text = f"Without the witness, the loss of {voters // 2} of the {voters} voters can stop all groups."
+    return [Risk.of(RiskKind.WEAKENS_PROTECTION, "no-tie-breaker", text)]
+
+
+def _doubt(text: str) -> Risk:
+    return Risk.of(RiskKind.LOSES_QUORUM, WITNESS_DOUBTFUL, text)
+
+
+def _prepare(access: ClusterAccess, witness: Witness, credential: str, consent: Consent) -> None:
+    try:
+        access.prepare_witness(witness.path, witness.token, force=False, credential=credential)
+    except ClusterError as error:
+        if error.code != WITNESS_DOUBTFUL:
+            raise
+        consent(_doubt(f"This is a doubtful witness: {error.message}."))
+        access.prepare_witness(witness.path, witness.token, force=True, credential=credential)
+
 
 def choose_witness(
-    access: ClusterAccess, witness: Witness, credential: str, notes: list[str], *, force: bool
+    access: ClusterAccess, witness: Witness, credential: str, notes: list[str], consent: Consent
 ) -> SetWitness | Report:
     """Prepare a witness from this node, and test it from every node. Warnings are added to ``notes``."""
     config, is_store = access.config(), is_store_url(witness.path)
@@ -25,19 +54,12 @@ def choose_witness(
     if refusal := _argument_refusal(config.level, witness.path, credential) or refusal_without_quorum(access):
         return refusal
     try:
-        access.prepare_witness(witness.path, witness.token, force=force, credential=credential)
+        _prepare(access, witness, credential, consent)
     except ClusterError as error:
         return reports.witness_refused(error.message)
     for node, problem in witness_problems(access, witness, credential).items():
-        if problem and is_store and not force:
-            return reports.witness_refused(
-                Message(
-                    "{node} cannot use it: {problem}. Use {option} to accept that",
-                    node=node,
-                    problem=problem,
-                    option=Flag("force"),
-                )
-            )
+        if problem and is_store:
+            consent(_doubt(f"{node} cannot use this witness: {problem}."))
         if problem:
             notes.append(f"{node} cannot use the new witness, so it cannot break a tie: {problem}.")
         elif problem is None and is_store:
@@ -45,8 +67,8 @@ def choose_witness(
     return SetWitness(path=witness.path, token=witness.token, credential=credential)
 
 
-def choose_credential(access: ClusterAccess, credential: str, *, force: bool) -> SetWitnessCredential | Report:
-    """Test a new credential for the present witness from every node. ``force`` accepts it if they cannot use it."""
+def choose_credential(access: ClusterAccess, credential: str, consent: Consent) -> SetWitnessCredential | Report:
+    """Test a new credential for the present witness from every node."""
     config = access.config()
     witness = config.witness
     if not is_store_url(witness.path):
@@ -62,8 +84,8 @@ def choose_credential(access: ClusterAccess, credential: str, *, force: bool) ->
             f"'clussvc witness renew {own}' prints"
         )
     for node, problem in witness_problems(access, witness, credential).items():
-        if problem and not force:
-            return _not_replaced(f"{node} cannot use the witness with it: {problem}")
+        if problem:
+            consent(_doubt(f"{node} cannot use the witness with the new credential: {problem}."))
     return SetWitnessCredential(token=witness.token, credential=credential)
 
 

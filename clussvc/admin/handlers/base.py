@@ -8,6 +8,9 @@ The first argument of a change is a request id *made by the client*, which makes
 The ids of new objects are derived from it, and a request that the cluster has already seen gets its first outcome, even
 if the object that it named no longer exists.
 
+A request with risks (:mod:`clussvc.admin.guard`) is refused unless its keyword ``accept`` names each of them. The steps
+of an operation are exempt, because its start was assessed.
+
 Every change accepts the keyword ``reason``. From functional level 1 on, the event history records it with the caller's
 name.
 
@@ -35,6 +38,7 @@ import Pyro5.server
 import structlog
 
 from clussvc import api
+from clussvc.admin import guard
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
@@ -59,6 +63,7 @@ from clussvc.admin.visibility.callers import access_for, is_limited_caller, visi
 from clussvc.admin.visibility.limited import is_limited
 from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
+from clussvc.api.support.risks import ANY_RISK
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import check_arguments, check_request, is_long_poll
 from clussvc.autonomy.notes import autonomy_notes
@@ -80,6 +85,7 @@ from clussvc.model.messages import Message, Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.model.security.api_tokens import find_token
 from clussvc.model.security.certificate_expiry import has_expired
 from clussvc.model.security.redaction import USER_TEXT
@@ -220,6 +226,7 @@ def _attempt(
         handler._redacts_output = not changes and method.__name__ != "fingerprint" and not is_limited(handler.access)
         if not changes and kwargs.pop("fresh", False) is not False:
             handler.catch_up()
+        handler.begin(declared, kwargs.pop("accept", []) if changes or declared.risks else [])
         if changes:
             handler.reason = handler.checked_reason(kwargs.pop("reason", ""), args)
             if not args:
@@ -362,6 +369,14 @@ class Handler:
         """Notes about the current change, which are sent with its answer."""
         self.reason = ""
         """The caller's reason for the current change."""
+        self.risks: list[Risk] = []
+        """The risks of the current request that its handler and the resource types have named."""
+        self.accepted: frozenset[str] = frozenset()
+        """The kinds, codes and ids of the risks that the caller accepts."""
+        self.of_document = False
+        """The change comes from a document, which names nothing that it stops."""
+        self._may_stop = True
+        """The current request has declared that it can stop a service."""
         self.types_checked = False
         """The resource types have already validated every value in the change."""
         self.in_batch = False
@@ -382,6 +397,31 @@ class Handler:
         if self.transfers is not None:
             self.transfers.admission.act_for(caller.role)
         return handler
+
+    def begin(self, declared: Declaration, accept: object) -> None:
+        """Forget the previous request, and note what the caller accepts for this one."""
+        names = [accept] if isinstance(accept, str) else accept
+        if not isinstance(names, list | tuple) or not all(isinstance(name, str) for name in names):
+            raise BadArgument('The argument accept must be a list of texts, such as ["stops-service"].')
+        self.accepted = frozenset([ALL] if self.caller.operation else names)
+        self.notes, self.risks, self.types_checked, self.of_document = [], [], False, False
+        self._may_stop = RiskKind.STOPS_SERVICE in (ANY_RISK if declared.risks is None else declared.risks)
+
+    def require_accepted(self, *risks: Risk) -> None:
+        """Refuse these risks now, before a side effect. A batch or a preview collects them instead."""
+        self.risks += risks
+        if not self.in_batch:
+            raise_if_refused(risk_refusal(self.risks, self.accepted))
+
+    def guard_refusal(self, update: Update) -> Report | None:
+        """Assess an update, and refuse the risks that the caller has not accepted."""
+        if self.in_batch or ALL in self.accepted:
+            return None
+        risks = guard.risks_of(self.access, update, self.risks, may_stop=self._may_stop, of_document=self.of_document)
+        refusal = risk_refusal(risks, self.accepted)
+        if refusal is not None and self.access.view().holds_quorum:
+            return guard.refusal_by_log(self.access, update) or refusal
+        return refusal
 
     def end_turn(self) -> None:
         """Let other large requests begin, because this one only waits from now on."""
@@ -511,7 +551,9 @@ class Handler:
         proposed = cast(Update, update)
         if (refusal := level_refusal(self.config, proposed)) is not None:
             return refusal
-        refusal = None if self.types_checked else type_refusal(self.access, self.config, proposed, self.notes)
+        refusal = (
+            None if self.types_checked else type_refusal(self.access, self.config, proposed, self.notes, self.risks)
+        )
         refusal = refusal or parallel_task_refusal(self.config, proposed)
         if refusal is None and not self.in_batch:
             refusal = deletion_refusal(self.config, proposed, self.caller.operation)
@@ -522,12 +564,14 @@ class Handler:
             self.notes += lock_notes(self.config, proposed)
             self.notes += eviction_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)
-            self.notes += indirect_stop_notes(self.config, proposed, wall_ms())
+            if self.accepted:  # Otherwise the guard refuses such a stop.
+                self.notes += indirect_stop_notes(self.config, proposed, wall_ms())
             self.notes += running_task_notes(self.config, proposed, wall_ms())
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.
                 refusal = refusal or single_claim_refusal(self.access, proposed, self.notes)
                 config = self.config
                 self.notes += problem_notes(self.access, config, with_changed_values(config, proposed))
+        refusal = refusal or self.guard_refusal(proposed)
         if refusal is not None:
             return refusal
         self.end_turn()
@@ -564,6 +608,7 @@ class Handler:
     ) -> updates.Batch:
         """Make the changes in a dry run; see :func:`clussvc.admin.many.prepare`. Raises Refused."""
         batch = prepare(self.access, changes, identifier, self.change_method, dry_run, numbered=numbered)
+        self.risks += dry_run.risks
         return raise_if_refused(batch)
 
     def catch_up(self) -> None:
@@ -575,6 +620,8 @@ class Handler:
         notes, self.notes = self.notes, []
         if refusal is not None:
             return {"report": refusal.to_plain()}
+        if self.in_batch:
+            return {"ok": None, "notes": notes, "risks": [risk.to_plain() for risk in self.risks]}
         return {"ok": None, "notes": notes}
 
     # --- names ----------------------------------------------------------------------------------------------------

@@ -59,7 +59,7 @@ from clussvc.groups.reporting.what_if import (
     ResourceFails,
 )
 from clussvc.linux.syscalls import wall_ms
-from clussvc.membership.fence_levels import requirement_warnings
+from clussvc.membership.fence_levels import order_questions, requirement_warnings
 from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
@@ -70,6 +70,7 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.cluster_address import ADDRESS_LEVEL, cluster_hosts, parse_cluster_address
 from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
@@ -122,6 +123,8 @@ class ClusterHandler(Handler):
     def upgrade(self) -> Update:
         built_in = tuple(each for each in self.access.installed_types() if not each.package)
         self.notes += stranded_notes(self.config, replace(self.config, level=LEVEL_MAX))
+        for text, remedy in order_questions(self.config):
+            self.risks.append(Risk.of(RiskKind.WEAKENS_PROTECTION, "fence-order", f"{text} {remedy}"))
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
 
     @makes(api.cluster.adopt_defaults)
@@ -200,6 +203,12 @@ class ClusterHandler(Handler):
                 command=Suggestion("upgrade finish"),
             )
             raise Refused(reports.Report(code="not-supported", status=50, message=message))
+        for operation in (operation for operation in self.config.operations if not operation.ended):
+            text = (
+                f"Operation {operation.number} ({operation.description}) is running. The stop may make it fail;"
+                " otherwise it continues when the cluster starts."
+            )
+            self.risks.append(Risk.of(RiskKind.STOPS_SERVICE, "interrupts-operation", text))
         stops = tuple(updates.StopNode(node=node.id) for node in self.config.nodes.values() if node.up)
         return updates.Batch(updates=stops, whole=True)
 
@@ -266,6 +275,7 @@ class ClusterHandler(Handler):
         if not self.caller.local:
             # Without quorum, this node may not know that the caller's certificate was revoked.
             raise BadArgument("Quorum can only be forced locally; run the command on {node}.", node=node.name)
+        self.require_accepted(forced_quorum_risk([node.name]))
         self.access.audit("force_quorum", f"A forced quorum on {node.name} was requested.", self.author, warning=True)
         self.access.force_quorum()
         return node.name
@@ -291,19 +301,25 @@ class ClusterHandler(Handler):
 
     @makes(api.cluster.set_witness)
     def set_witness(self, path: str, force: bool = False) -> Update | DeferredUpdate:
-        return self._new_witness(path, "", force=force) if path else updates.SetWitness(path="", token="")
+        if path:
+            return self._new_witness(path, "", force=force)
+        self.risks += witness_choice.removal_risks(self.config)
+        return updates.SetWitness(path="", token="")
 
     @makes(api.cluster.set_witness_store)
     def set_witness_store(self, url: str, credential: str, force: bool = False) -> Update | DeferredUpdate:
         if url:
             return self._new_witness(url, credential, force=force)
-        return raise_if_refused(witness_choice.choose_credential(self.access, credential, force=force))
+        return raise_if_refused(witness_choice.choose_credential(self.access, credential, self._consent(force)))
+
+    def _consent(self, force: bool) -> witness_choice.Consent:
+        return (lambda _: None) if force else self.require_accepted
 
     def _new_witness(self, path: str, credential: str, *, force: bool) -> DeferredUpdate:
         def prepared(identifier: str) -> Update:
             witness = Witness(path=path, token=hashlib.blake2b(identifier.encode(), digest_size=8).hexdigest())
             return raise_if_refused(
-                witness_choice.choose_witness(self.access, witness, credential, self.notes, force=force)
+                witness_choice.choose_witness(self.access, witness, credential, self.notes, self._consent(force))
             )
 
         return DeferredUpdate(prepared)

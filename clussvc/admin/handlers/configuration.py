@@ -16,8 +16,8 @@ from clussvc.admin.document.desired_states import with_inherited_states
 from clussvc.admin.document.notes import document_notes
 from clussvc.admin.document.primary_address import correct_primary_addresses
 from clussvc.admin.document.schema import schema_of
+from clussvc.admin.guard import assess_change
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
-from clussvc.admin.impact import consequences
 from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import UnprivilegedAccess
 from clussvc.admin.restore import restoring
@@ -181,7 +181,7 @@ class ConfigurationHandler(Handler):
             if undone and self.config.level >= 2:
                 dry_run.execute(RecordUndo(event=undone, partial=len(step) < len(changes)))
             batch = self.prepare_batch(dry_run, step, identifier)
-            self.types_checked = True
+            self.types_checked, self.of_document = True, True
             return batch
 
         return DeferredUpdate(build)
@@ -208,6 +208,7 @@ class ConfigurationHandler(Handler):
         before, access = self.config, self.access
         updates: list[Update] = []
         notes: list[str] = []
+        self.risks = []
         for number, some in enumerate(steps_of(changes)):
             dry_run = WhatIfRun(access, restoring=restores)
             _place_new_groups(dry_run, before)
@@ -220,7 +221,7 @@ class ConfigurationHandler(Handler):
         drained = [
             self.node(each.argument("name")) for each in changes if each.is_a(api.node.drain, api.node.drain_avoiding)
         ]
-        what_if, impact = consequences(nodes, before, updates, of_document=of_document, drained=drained)
+        what_if, impact = assess_change(nodes, before, updates, self.risks, of_document=of_document, drained=drained)
         return {
             "changed": True,
             "values": values,

@@ -10,6 +10,7 @@ from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_tar
 from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
+from clussvc.admin.many import WhatIfRun
 from clussvc.admin.views import dto
 from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
@@ -21,12 +22,14 @@ from clussvc.groups.planning import drain
 from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
 from clussvc.linux.syscalls import wall_ms
+from clussvc.membership.fencing import fenced_update
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
+from clussvc.model.risks import ALL, Risk, RiskKind
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import CapacityRow
@@ -185,19 +188,28 @@ class NodeHandler(Handler):
     def confirm_down(self, name: str) -> Update:
         node = self.node(name)
         raise_if_refused(survivor_refusal(self.config, self.access.view(), node, confirming=True))
+        text = f"If node '{node.name}' is still running, its groups would run twice and may corrupt their data."
+        self.risks.append(Risk.of(RiskKind.LOSES_DATA, "may-run-twice", text))
         return updates.ConfirmNodeDown(node=node.id)
 
     @makes(api.node.fence)
-    def fence(self, name: str) -> fencing.Fenced:
+    def fence(self, name: str) -> Update | fencing.Fenced:
         node = self.node(name)
         if node.id == self.access.node_id():
             raise BadArgument("Node {node} cannot fence itself; run the command on another node.", node=node.name)
         raise_if_refused(survivor_refusal(self.config, self.access.view(), node, confirming=False))
         if not self.config.fence_devices_of(node.id):
             raise Refused(reports.no_fence_device(node.name))
+        text = f"Node '{node.name}' would be powered off at once, without moving its groups first."
+        self.risks.append(Risk.of(RiskKind.STOPS_SERVICE, "powers-off", text))
+        expected = fenced_update(self.config, node, "it was powered off", 0)
+        if isinstance(self.access, WhatIfRun):
+            return expected
         if self.in_batch:
-            message = f"Fencing {node.name} cannot be simulated or undone, so request it on its own; nothing was done."
+            message = f"Fencing {node.name} cannot be undone, so request it on its own; nothing was done."
             raise ClusterError("cannot-suppose", message)
+        raise_if_refused(self.guard_refusal(expected))
+        self.accepted = frozenset([ALL])  # Once the machine is off, nothing may keep the cluster from recording that.
         return raise_if_refused(fencing.fence_manually(self.access, self.config, node, self.author))
 
     def execute(self, update: object, request: RequestId | None) -> Report | None:

@@ -5,6 +5,7 @@ The engine is imported on first use, so that an idle node does not load it.
 
 from __future__ import annotations
 
+import functools
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -34,6 +35,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_operation
 from clussvc.model.reports import Report, needs_level
+from clussvc.model.risks import ALL, NEEDS_FORCE, Risk, RiskKind
 from clussvc.operations.leftovers import abandoned_progress, leftovers_of
 from clussvc.operations.rows import operation_row, required_role
 from clussvc.ports import ClusterAccess
@@ -97,6 +99,8 @@ class OperationHandler(Handler):
     @makes(api.operation.abandon)
     def abandon(self, number: int) -> Update:
         operation = self._running(number)
+        for text in (f"Operation {number} would end without a rollback.", *leftovers_of(self.config, operation)):
+            self.risks.append(Risk.of(RiskKind.WEAKENS_PROTECTION, "no-rollback", text))
         progress = abandoned_progress(self.access.config(), operation, f"{self.author.who} requested that")
         return SaveOperation(number=number, version=operation.version, progress=progress)
 
@@ -151,9 +155,19 @@ def _start(handler: Handler, declared: StartType[Any], request: RequestId, argum
 
     if handler.config.level < OPERATIONS_LEVEL:
         return needs_level(OPERATIONS_LEVEL, handler.config.level)
+    accepted = handler.accepted
+    if "force" in arguments:
+        # Such a request also checks in its steps, when only this argument is left of the caller's consent.
+        accepts_all = ALL in accepted or accepted.issuperset(declared.risks or [ALL])
+        arguments = arguments | {"force": arguments["force"] or accepts_all}
+        accepted = frozenset([ALL]) if arguments["force"] else accepted
+    may_accept = handler.caller.deploys is not None or (handler.caller.role or Role.READ_ONLY) >= declared.accepted_by
+    plan = functools.partial(planning.new_operation, accepted=accepted if may_accept else frozenset())
     try:
-        operation = _planned(handler, declared, arguments, planning.new_operation)
+        operation = _planned(handler, declared, arguments, plan)
     except Refused as refused:
+        if accepted and not may_accept and refused.report.code == NEEDS_FORCE:
+            handler.require(declared.accepted_by)
         return refused.report
     author = replace(handler.author, why=redactor_of(declared, arguments).by_value(handler.reason))
     operation = replace(operation, request=request, author=author, role=handler.caller.role_word)

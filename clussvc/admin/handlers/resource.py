@@ -9,6 +9,7 @@ from clussvc import api
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import move_to_newest_files, path_refusal
+from clussvc.admin.checks.forced_promotion import promotion_risks
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.checks.network.primary_address import with_primary_address
@@ -202,6 +203,8 @@ class ResourceHandler(Handler):
     def force_leader(self, name: str, node: str) -> Update:
         raise_if_refused(force_refusal(self.config, self.resource(name)))
         raise_if_refused(ban_refusal(self.config, self.resource(name), self.node(node).id))
+        primary = dto.resource_of(self.config, self.resource(name), self.access.view())
+        self.risks += promotion_risks(primary, self.node(node).name)
         return force_update(self.config, self.resource(name), self.node(node).id)
 
     @makes(api.resource.add_dependency)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import math
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
@@ -18,6 +18,7 @@ from clussvc.admin.endpoints import RECONNECT_S
 from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
 from clussvc.model.operations import OPERATIONS_LEVEL
+from clussvc.model.risks import Risk, RiskKind
 from clussvc.operations import planning
 from clussvc.operations.arguments import PACKED_BYTES_MAX, pack
 from clussvc.operations.cluster import Failed
@@ -36,6 +37,7 @@ def perform(
     start: Start,
     *,
     reason: str = "",
+    accept: Collection[str] = (),
     request_id: str | None = None,
     limit_s: float | None = None,
     in_client: bool = False,
@@ -50,11 +52,13 @@ def perform(
     """
     version = client.send(api.cluster.version())
     if version.get("level", 0) >= OPERATIONS_LEVEL and not in_client:
-        row = client.send(start, request_id=request_id, reason=reason)
+        row = client.send(start, request_id=request_id, reason=reason, accept=accept)
         started(row)
         return follow(client, row, limit_s=limit_s, show=show, until=until)
     with as_refusal():
-        operation = planning.new_operation(ClientConnection(client), *_parts(start), lambda _: None, in_client=True)
+        operation = planning.new_operation(
+            ClientConnection(client), *_parts(start), lambda _: None, accepted=accept, in_client=True
+        )
     reason = (reason or operation.description) if "level" in version else ""
     return operation_row(ClientDriver(client, operation, reason, show).run())
 
@@ -65,6 +69,13 @@ def preview(client: ClusterClient, start: Start) -> OperationPreview:
         return client.send(api.operation.preview(start))
     with as_refusal():
         return planning.preview(ClientConnection(client), *_parts(start), lambda _: None)
+
+
+def risks_of(planned: OperationPreview) -> list[Risk]:
+    """Return the risks of a preview. A node of the previous release sends only their sentences."""
+    if "risk_details" in planned:
+        return [*map(Risk.from_plain, planned["risk_details"])]
+    return [Risk.of(RiskKind.LOSES_DATA, "operation", text) for text in planned["risks"]]
 
 
 def follow(

@@ -19,6 +19,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Operation, Progress
+from clussvc.model.risks import ALL
 from clussvc.operations.cluster import Failed
 from clussvc.operations.runner import run_to_end
 from clussvc.packages.scope import job_only_reads
@@ -97,8 +98,8 @@ class ClientDriver(ClientConnection):
     def commit(self, progress: Progress, change: Change | None = None) -> None:
         """Make the change, and then keep the progress. Raises Failed."""
         if change is not None:
-            # The client itself repeats a change that may have been sent.
-            self._send(change, (*UNREACHABLE, "no-configuration", "no-quorum"), reason=self._reason)
+            # The client itself repeats a change that may have been sent. The plan's risks were accepted.
+            self._send(change, (*UNREACHABLE, "no-configuration", "no-quorum"), reason=self._reason, accept=[ALL])
         has_new_line = progress.line_count > self._operation.progress.line_count
         self._operation = self._operation.with_progress(progress, wall_ms())
         if has_new_line:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal, TypedDict
+from typing import Any, Literal, NotRequired, TypedDict
+
+from clussvc.api.requests import Encoded
+from clussvc.model.risks import Risk
 
 
 class OperationError(TypedDict):
@@ -57,6 +60,7 @@ class OperationPreview(TypedDict):
     steps: list[str]
     locks: list[str]
     risks: list[str]
+    risk_details: NotRequired[list[Encoded[Risk]]]
     warnings: list[str]
     notes: list[str]
     changes: list[list[Any]]

@@ -32,6 +32,7 @@ from clussvc.model.resources.deployments import RUNNING, Revision
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
 from clussvc.ports import ClusterAccess
+from clussvc.replication.rules.risks import replication_risks
 
 if TYPE_CHECKING:
     from clussvc.deployment.results import Comparison, Preflight
@@ -90,6 +91,9 @@ class Phases:
         changes = [*value_changes(running, after, to_show=True)] or [*value_changes(self._before, after, to_show=True)]
         values = [encoded(change) for change in changes]
         result: Comparison = {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
+        risks = [*dict.fromkeys((*self._handler.risks, *replication_risks(self._before, after)))]
+        result["risks"] = [risk.text for risk in risks]
+        result["risk_details"] = [*map(encoded, risks)]
         if after.level >= HOOKS_LEVEL:
             from clussvc.deployment.handler.hook_plan import hooks_of  # A process of release 0.4.0 cannot load it.
 

@@ -14,6 +14,7 @@ from clussvc.deployment.operations.state import DEPLOYMENT, DeploymentState, not
 from clussvc.deployment.requests import EDITS_LEVEL
 from clussvc.deployment.values import Hook
 from clussvc.model.reports import needs_level
+from clussvc.model.risks import Risk, RiskKind
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Action, Plan, Planner
@@ -98,7 +99,7 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
         description=_description(plans),
         steps=[*_steps(plans, planned_hooks)],
         state=DEPLOYMENT.encode(state),
-        risks=[*_risks(cluster, by_group)],
+        risks=[*map(Risk.from_plain, comparison.get("risk_details", ())), *_risks(cluster, by_group)],
         warnings=[*checks["unchecked"], *_dependents_warnings(cluster, [*by_group])],
         notes=[*comparison["notes"], *_switchover_notes(by_group)],
         details=details,
@@ -156,11 +157,12 @@ def _with_one_server(by_group: Instances) -> tuple[str, ...]:
     return tuple(name for name in by_group if sum(instance.can_serve for instance in by_group[name]) < 2)
 
 
-def _risks(cluster: Cluster, by_group: Instances) -> Iterator[str]:
+def _risks(cluster: Cluster, by_group: Instances) -> Iterator[Risk]:
     for name in _with_one_server(by_group):
         serving = [instance.node for instance in by_group[name] if instance.serves]
         if serving and len(waits.rows_of(cluster, [name])[0]["instances"]) > 1:
-            yield f"Only {serving[0]} serves group '{name}', so clients are turned away while it restarts."
+            text = f"Only {serving[0]} serves group '{name}', so clients are turned away while it restarts."
+            yield Risk.of(RiskKind.STOPS_SERVICE, "last-server", text)
 
 
 def _dependents_warnings(cluster: Cluster, groups: Sequence[str]) -> Iterator[str]:

@@ -34,7 +34,7 @@ def indirect_stop_notes(config: Config, update: Update, now_ms: int) -> list[str
 
 def indirect_stops(config: Config, update: Update, now_ms: int) -> dict[str, str]:
     """Return the names of those groups, each with the reason why it cannot start again."""
-    if not _may_stop_groups(config, update, now_ms):
+    if not may_stop_groups(config, update, now_ms):
         return {}
     projection = project(config, Changed(updates=(update,)), now_ms=now_ms)
     after, stopped = projection.config, {}
@@ -52,7 +52,7 @@ def _runs(config: Config, group: Group) -> bool:
     return group.move is None and any(map(is_running, config.resources_of(group.id)))
 
 
-def _may_stop_groups(config: Config, update: Update, now_ms: int) -> bool:
+def may_stop_groups(config: Config, update: Update, now_ms: int) -> bool:
     """Return False for the many changes that need no simulation, which is slow in a large cluster."""
     if any(isinstance(part, RemovePossibleOwner | StopNode) for part in flattened(update)):
         return True

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from clussvc.model.risks import Risk, kind_of_caution
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,3 +57,18 @@ class Impact:
     """The risky ones come first."""
     quorum_lost: bool = False
     risky: bool = False
+    risks: tuple[Risk, ...] = ()
+    """What the request has to accept. Each is also among the warnings."""
+
+
+def with_risks(impact: Impact, more: Sequence[Risk]) -> Impact:
+    """Return the impact with a risk for each risky warning, and with further risks."""
+    simulated = [
+        Risk.of(kind_of_caution(caution.code), caution.code, caution.text)
+        for caution in impact.warnings
+        if caution.risky
+    ]
+    added = [Caution(code=risk.code, text=risk.text, risky=True) for risk in dict.fromkeys(more)]
+    warnings = sorted([*added, *impact.warnings], key=lambda caution: not caution.risky)
+    risks = tuple(dict.fromkeys([*more, *simulated]))
+    return replace(impact, warnings=tuple(warnings), risky=bool(risks), risks=risks)

@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -94,3 +95,9 @@ class WalHistory:
     """An administrator has chosen the node in the set, which has not been promoted yet. Below functional level 3, this
     is recorded only for a mirrored disk.
     """
+
+
+def describe_position(position: Mapping[str, int]) -> str:
+    """Describe a recorded position, as status rows have it."""
+    high, low = divmod(position["offset"], 1 << 32)
+    return f"timeline {position['timeline']}, WAL position {high:X}/{low:X}"

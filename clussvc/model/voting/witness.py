@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+WITNESS_DOUBTFUL = "witness-doubtful"
+"""The code for a witness that may fail with a node or be impersonated, which an administrator can accept."""
 WITNESS_PATH_LENGTH_MAX = 1_024
 
 

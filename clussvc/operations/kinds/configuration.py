@@ -13,6 +13,7 @@ from clussvc import api
 from clussvc.api.requests import Change, Query
 from clussvc.compat.win32 import Win32
 from clussvc.model.operations import CANCELLED, WHOLE_CLUSTER
+from clussvc.model.risks import Risk
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
@@ -32,7 +33,7 @@ def plan_apply(
     """Plan to match a document, or the configuration at an event."""
     brief = cluster.call(api.cluster.version()).get("level_max", 0) >= 2
     description = "apply of a configuration" if cursor is None else f"rollback to event {cursor}"
-    compare = api.configuration.compare(document, prune, cursor, brief)
+    compare = api.configuration.compare(document, prune, cursor, brief and not cluster.assesses)
     return _plan(cluster, description, (apply_changes, brief), compare, digest)
 
 
@@ -49,7 +50,8 @@ def _plan(cluster: Planner, description: str, step: tuple[Action, Any], compare:
         message = "The configuration has changed since the difference was shown; nothing was done. Review it again."
         raise Failed(Win32.INVALID_STATE, message, "configuration-changed")
     state = {"steps": difference["steps"], "made": 0, "finished": not difference["changed"]}
-    return Plan(description=description, steps=[step], state=state)
+    risks = [Risk.from_plain(risk) for risk in difference.get("impact", {}).get("risks", ())]
+    return Plan(description=description, steps=[step], state=state, risks=risks)
 
 
 def apply_changes(run: Run, brief: bool) -> None:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shlex
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.model.risks import Risk, RiskKind
 from clussvc.operations import waits
-from clussvc.operations.cluster import Aborted, Failed, Outcome, WaitState
+from clussvc.operations.cluster import Aborted, Cluster, Failed, Outcome, WaitState
 from clussvc.operations.deletion_order import dependents_first, require_no_dependents
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
@@ -24,10 +26,12 @@ def plan_group(cluster: Planner, name: str) -> Plan:
     cluster.lock("group", group)
     require_no_dependents(cluster, group)
     resources = dependents_first(cluster, group)
+    changes = [api.resource.delete(resource) for resource in resources]
     return Plan(
         description=f"deletion of group '{group}'",
         steps=[(delete_resources, resources), (delete_group, group)],
-        changes=[api.resource.delete(resource) for resource in resources],
+        risks=cluster.risks_of(changes),
+        changes=changes,
     )
 
 
@@ -44,17 +48,36 @@ def plan_farm(cluster: Planner, name: str, whole_group: bool = False) -> Plan:
         description=f"deletion of NLB cluster '{name}'",
         steps=steps,
         state={"name": name, "group": group},
+        risks=[Risk.of(RiskKind.STOPS_SERVICE, "deletes-running", text) for text in _interruptions(cluster, doomed)],
         changes=[api.nlb.delete(name, whole_group)],
     )
+
+
+def _interruptions(cluster: Planner, doomed: Mapping[str, Any]) -> list[str]:
+    """Return what the deletion of a farm would interrupt. A farm that has been drained loses nothing."""
+    name = doomed["name"]
+    running = [resource for resource in doomed["resources"] if resource != name and not _stopped(cluster, [resource])]
+    texts = []
+    if doomed["serving"]:
+        drain = shlex.join(["nlb", "drainstop", name, "/wait"])
+        texts.append(f"{name} is serving clients on {', '.join(doomed['serving'])}; '{drain}' lets them finish first.")
+    texts += [f"These resources are running: {', '.join(running)}."] if running else []
+    if not texts and any(host["connections"] for host in cluster.call(api.nlb.health(name))[0]["hosts"]):
+        return [f"{name} still has open connections."]
+    return texts
+
+
+def _stopped(cluster: Cluster, resources: Sequence[str]) -> bool:
+    rows = [row for name in resources for row in cluster.call(api.resource.status(name))]
+    states = {member["state"] for row in rows for member in row["instances"] or [row]}
+    return states <= {"Offline", "Failed"}
 
 
 def stop_farm(run: Run, resources: Sequence[str]) -> None:
     """Take the farm offline, which respects DrainSeconds."""
 
     def poll() -> Outcome:
-        rows = [row for name in resources for row in run.call(api.resource.status(name))]
-        states = {member["state"] for row in rows for member in row["instances"] or [row]}
-        has_stopped = states <= {"Offline", "Failed"}
+        has_stopped = _stopped(run, resources)
         return Outcome(WaitState.DONE if has_stopped else WaitState.PENDING, "Some hosts are draining or stopping.")
 
     state = run.state

@@ -16,6 +16,7 @@ from clussvc.api.support.owners import Owner
 from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.programs.task_runs import TASK_RUNNING
+from clussvc.model.risks import Risk
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
@@ -58,11 +59,12 @@ def _plan(cluster: Planner, kind: str, name: str, step_limit_s: float | None) ->
     if instances:
         return _plan_instances(cluster, kind, row, group, instances)
     changes = [_restart_of(kind, name)]
-    cautions = _cautions(cluster, changes)
+    impact = cluster.impact_of(changes)
+    cautions = impact.get("warnings", ())
     return Plan(
         description=f"restart of {kind} '{name}'",
         steps=[(restart_alone, {"kind": kind, "name": name, "group": group})],
-        risks=_risks(cautions),
+        risks=[Risk.from_plain(risk) for risk in impact.get("risks", ())],
         warnings=[caution["text"] for caution in cautions if caution["code"] == TASK_RUNNING and not caution["risky"]],
         changes=changes,
     )
@@ -81,7 +83,8 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
     joint = [restart for restart in joint if kind == "group" or restart["resources"].keys() & names.values()]
     steps: list[tuple[Action, Any]] = []
     changes: list[Change] = []
-    risks, notes = [], []
+    risks: list[str | Risk] = []
+    notes = []
     if joint and row["instances"]:
         together = _plan_together(cluster, joint)
         steps.append((restart_together, together))
@@ -93,7 +96,7 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         risks.append(f"'{row['name']}' will not serve until all other hosts have restarted to apply {changed}.")
     demands = _demands(cluster, row, instances) if instances else {}
     users = [user for instance in instances for user in instance["move_first"]]
-    staying = [user for user in users if cluster.is_preview and replicas.must_stay(cluster, user)]
+    staying = [user for user in users if cluster.assesses and replicas.must_stay(cluster, user)]
     for instance in instances:
         name = names[instance["group"]]
         planned = {"group": instance["group"], "node": instance["node"], "kind": kind, "name": name, "parent": parent}
@@ -101,10 +104,10 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         steps.append((restart_instance, planned | demands))
         for user in instance["move_first"]:
             cluster.lock("group", user)
-        if cluster.is_preview:
+        if cluster.assesses:
             own = [*(_make_way(cluster, user, staying) for user in instance["move_first"]), _restart_of(kind, name)]
             changes += own
-            risks += _risks(_cautions(cluster, own))
+            risks += cluster.risks_of(own)
     return Plan(
         description=f"rolling restart of {kind} '{row['name']}'",
         steps=steps,
@@ -151,17 +154,6 @@ def _plan_together(cluster: Planner, joint: Sequence[Row]) -> dict[str, Any]:
         "No client is served until they are back, and open connections may break."
     )
     return {"resources": groups, "announcement": announcement}
-
-
-def _risks(cautions: Sequence[Row]) -> list[str]:
-    return [caution["text"] for caution in cautions if caution["risky"]]
-
-
-def _cautions(cluster: Planner, changes: Sequence[Change]) -> list[Row]:
-    if cluster.is_preview:
-        with contextlib.suppress(Failed):  # The change itself is refused for the same reason, in its own words.
-            return list(cluster.call(api.configuration.suppose([*changes]))["impact"]["warnings"])
-    return []
 
 
 def _last_host_warnings(instances: Sequence[Row]) -> list[str]:

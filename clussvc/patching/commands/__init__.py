@@ -79,13 +79,10 @@ def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen
     start = api.patch.run_with(settings, names) if settings else api.patch.run(names)
     planned = operation.plan_of(session, start)
     if session.whatif:
-        for risk in planned["risks"]:
-            session.require_force(risk)
         return patching.preview(session, planned)
-    session.accept_risks(planned["risks"])
     for warning in (*planned["risks"], *planned["warnings"]):
         session.print_warning(f"Warning: {warning}")
-    return _follow(session, api.patch.run_with(settings, names, True) if planned["risks"] else start)
+    return _follow(session, start)
 
 
 def _follow(session: Session, start: Start) -> Screen:
@@ -210,7 +207,7 @@ def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> 
 def _note_obstacles(session: Session) -> None:
     """Warn now about what would make the run miss its window."""
     try:
-        obstacles = operation.plan_of(session, api.patch.run())["risks"]
+        obstacles = client.preview(session.client, api.patch.run())["risks"]
     except CommandRefused as refused:
         # Another operation will have ended by then, and the remedy for a node that is down is that of a manual run.
         down = [row["name"] for row in session.call(api.node.status()) if row["state"] == "Down"]

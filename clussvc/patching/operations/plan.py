@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.compat.win32 import Win32
 from clussvc.model.operations import WHOLE_CLUSTER
 from clussvc.model.reports import needs_level
+from clussvc.model.risks import Risk, kind_of_caution
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Plan, Planner
 from clussvc.operations.typed_state import from_json
@@ -40,11 +41,12 @@ def plan_run(cluster: Planner, nodes: list[str] | None = None) -> Plan:
 def plan_run_with(
     cluster: Planner, settings: dict[str, str], nodes: list[str] | None = None, force: bool = False
 ) -> Plan:
-    """Plan a run. Without ``force``, a node that cannot be spared is a risk in a preview, and refuses a start."""
-    return _plan(cluster, settings, nodes, force=force, if_down="Start it, or name the other nodes with --nodes.")
+    """Plan a run. A node that cannot be spared is a risk, which ``force`` accepts."""
+    del force  # The start has added it to what the caller accepts.
+    return _plan(cluster, settings, nodes, if_down="Start it, or name the other nodes with --nodes.")
 
 
-def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *, force: bool, if_down: str) -> Plan:
+def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *, if_down: str) -> Plan:
     require_level(cluster)
     cluster.lock(WHOLE_CLUSTER, cluster.call(api.cluster.version())["cluster"])
     outlook = cluster.call(api.patch.outlook(settings, nodes, cluster.is_preview))
@@ -54,15 +56,12 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         _require_able(row, limits, if_down)
     # Until a node that is left over from an earlier run is back, the others would only seem indispensable.
     judged = [row for row in rows if row["left_over"]] or rows
-    risks = _risks(judged)
-    if risks and not force and not cluster.is_preview:
-        raise Failed(Win32.INVALID_STATE, f"{joined(risks)} Nothing was changed.", "cannot-spare-node")
     order = [row["node"] for row in rows]
     obstacles = {obstacle_key(obstacle["code"], obstacle["group"]) for row in judged for obstacle in row["obstacles"]}
     state = PatchState(
         order=tuple(order),
         limits=limits,
-        accepted=tuple(sorted(obstacles)) if force else (),
+        accepted=tuple(sorted(obstacles)),
         excused=tuple(outlook["not_online"]),
         retry=tuple((group, node) for group, node in outlook["failed_before"]),
         continued={turn["node"]: from_json(OpenTurn, turn) for turn in outlook.get("open_turns", ())},
@@ -73,7 +72,7 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         description=f"patching of {subject}",
         steps=[*turns, (steps.confirm_groups, None)],
         state=stored_state.encode(state, {}),
-        risks=risks,
+        risks=_risks(judged),
         warnings=[*_warnings(rows, limits), *outlook.get("task_warnings", ())],
         details={"nodes": rows, "groups": outlook["groups"], "reboot": limits.reboot.value},
     )
@@ -89,7 +88,10 @@ def plan_scheduled(cluster: Planner, start_ms: int, end_ms: int, missed: str = "
         problem = f"The patch window of {window['start']} was missed. {missed}"
         state = stored_state.encode(PatchState(), {})
         return Plan(description="scheduled patching", steps=[(steps.miss_window, problem)], state=state)
-    plan = _plan(cluster, {}, None, force=False, if_down="A scheduled run needs every node.")
+    plan = _plan(cluster, {}, None, if_down="A scheduled run needs every node.")
+    if plan.risks:
+        texts = [risk.text for risk in plan.risks if isinstance(risk, Risk)]
+        raise Failed(Win32.INVALID_STATE, f"{joined(texts)} Nothing was changed.", "cannot-spare-node")
     return Plan(description=f"scheduled {plan.description}", steps=plan.steps, state=plan.state)
 
 
@@ -120,12 +122,15 @@ def _require_able(row: PlannedNode, limits: Limits, if_down: str) -> None:
         )
 
 
-def _risks(rows: Sequence[PlannedNode]) -> list[str]:
-    nodes_by_text: dict[str, list[str]] = {}
+def _risks(rows: Sequence[PlannedNode]) -> list[Risk]:
+    nodes_by_obstacle: dict[tuple[str, str], list[str]] = {}
     for row in rows:
         for obstacle in row["obstacles"]:
-            nodes_by_text.setdefault(obstacle["text"], []).append(row["node"])
-    return [f"The cluster cannot spare {' or '.join(nodes)}. {text}" for text, nodes in nodes_by_text.items()]
+            nodes_by_obstacle.setdefault((obstacle["code"], obstacle["text"]), []).append(row["node"])
+    return [
+        Risk.of(kind_of_caution(code), "cannot-spare-node", f"The cluster cannot spare {' or '.join(nodes)}. {text}")
+        for (code, text), nodes in nodes_by_obstacle.items()
+    ]
 
 
 def _warnings(rows: Sequence[PlannedNode], limits: Limits) -> Iterator[str]:

@@ -29,7 +29,7 @@ from typing import Any
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness import WITNESS_DOUBTFUL, Witness
 from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
 from clussvc.quorum.devices.witness_records import (
     CONTENT_BYTES_MAX,
@@ -207,7 +207,7 @@ def prepare(
     if not where.is_dir():
         raise ClusterError("witness-refused", f"{path} is not a directory on this node; mount the share first")
     if not force and (reason := not_independent_reason(path, nodes)):
-        raise ClusterError("witness-refused", f"{path} {reason}; choose another share, or use --force to accept it")
+        raise ClusterError(WITNESS_DOUBTFUL, f"{path} {reason}; choose another share")
     witness = Witness(path=path, token=token)
     try:
         directory = where / DIRECTORY

@@ -34,9 +34,6 @@ def turn_off(session: Session, database: ReplicatedDatabase) -> Screen:
     names = [name for name in ("BackupStanza", *HOOKS.values(), SCHEDULE, RECORD) if present.get(name)]
     text = f"{database.group} has no backups configured."
     if names:
-        text = f"{database.group} would no longer be archived or backed up, so later commits could not be restored."
-        session.require_force(text)
-    if names and not session.whatif:
         session.change(database.change_of(dict.fromkeys(names)))
         text = f"Archiving and backups of {database.group} are off. The repository is kept."
     return Screen(text=printable(text), data={"group": database.group, "removed": names})

@@ -89,7 +89,7 @@ def discard_kept(
     *,
     may_be_last: bool = True,
 ) -> Screen:
-    """Have the deletion confirmed, and delete the data with this label. The last copy needs a running primary."""
+    """Delete the data with this label. The last copy needs a running primary."""
     _note_nodes_that_are_down(replicas)
     holders = [kept["node"] for kept in sets if kept["label"] == label]
     nodes = [holder for holder in holders if not node or holder == replicas.node(node)["name"]]
@@ -100,7 +100,6 @@ def discard_kept(
         problem = f"{replicas.group} has no primary, so {label} may be the last good copy of its data"
         raise failure(f"{problem}. Start the group first.", "last-copy")
     text = f"{label} would be deleted permanently on {', '.join(nodes)}."
-    replicas.session.require_force(text)
     if not replicas.session.whatif:
         for holder in nodes:
             delete_on(holder)

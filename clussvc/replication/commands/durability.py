@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.compat.replica_status import durability_remark
-from clussvc.model.resources.durability import STRICT_NODES_MIN, Durability, NodeOptions, node_list, with_default_strict
+from clussvc.model.resources.durability import STRICT_NODES_MIN, NodeOptions, node_list
 from clussvc.replication.commands.replicas import POLL_INTERVAL_S, Replicas
 from clussvc.replication.operations.replica_set import failure
 from cluster_cli.commands import preview
@@ -101,7 +101,7 @@ def set_mode(
     after = before | changes
     if changes:
         _require_support(replicas, changes)
-        _check_mode(replicas, before, after)
+        _check_mode(replicas, after)
         if own := {name: value for name, value in changes.items() if name != "RemoteApply"}:
             replicas.set(own, replicas.primary)
         if "RemoteApply" in changes:
@@ -141,14 +141,9 @@ def set_node(
         raise failure(f"{replicas.group} is on {node}. Move the group to another node first.", "bad-argument")
     after = before | changes
     left = _candidates(replicas, after)
-    if len(left) < len(_candidates(replicas, before)):
-        ready = sum(replicas.node(each)["in_sync"] for each in left)
-        if ready < Durability.of(with_default_strict(after, len(left) + 1)).minimum:
-            session.require_force(f"Without {node}, too few replicas are in sync, and strict mode blocks all commits.")
-        elif not left:
-            session.require_force(f"Without {node}, {replicas.group} has no replica that can take over.")
-        elif replicas.durability(before).strict and before.get("Strict") is None and len(left) + 1 < STRICT_NODES_MIN:
-            session.note(f"{replicas.group} now has two data nodes. If one fails, the other commits alone.")
+    has_two_left = len(left) < len(_candidates(replicas, before)) and len(left) + 1 == STRICT_NODES_MIN - 1
+    if has_two_left and replicas.durability(before).strict and before.get("Strict") is None:
+        session.note(f"{replicas.group} now has two data nodes. If one fails, the other commits alone.")
     replicas.set({name: value or None for name, value in changes.items()})
     if session.whatif:
         return preview.what_if(session)
@@ -196,23 +191,12 @@ def _distant(replicas: Replicas, values: Mapping[str, Any]) -> set[str]:
     return {name for name, site in sites.items() if own and site != own}
 
 
-def _check_mode(replicas: Replicas, before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
+def _check_mode(replicas: Replicas, after: Mapping[str, Any]) -> None:
     session, count = replicas.session, after.get("SynchronousCount") or 0
     for name, word in (("Strict", "strict"), ("RemoteApply", "remote-apply")):
         if after.get("Asynchronous") and after.get(name):
             remedy = f"Use --no-{word}, or choose --all or --any."
             raise failure(f"--{word} needs synchronous replication. {remedy}", "bad-argument")
-    ready = sum(replicas.node(each)["in_sync"] for each in _candidates(replicas, after))
-    if after.get("Asynchronous") and not before.get("Asynchronous"):
-        session.require_force("With asynchronous replication, a failover loses acknowledged commits.")
-    elif replicas.durability(before).strict and not replicas.durability(after).strict:
-        session.require_force("Without strict mode, commits are acknowledged even if only the primary has them.")
-    elif after.get("Strict") and replicas.primary_node and ready < (count or 1):
-        session.require_force(
-            f"Strict mode would block all commits. Synchronous replicas required: {count or 1}, available: {ready}."
-        )
-    elif after.get("SameSiteOnly") and not before.get("SameSiteOnly") and _distant(replicas, after):
-        session.require_force("With --same-site, the other site takes over only by force, which can lose commits.")
     if after.get("SameSiteOnly") and not after.get("Asynchronous") and not _distant(replicas, after):
         session.note("--same-site has no effect until the nodes have different values of the property Site.")
     if count > (available := len(_candidates(replicas, after))):

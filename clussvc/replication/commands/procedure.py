@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.api.requests import Start
+from clussvc.api.requests import Change, Start, declaration_of
 from cluster_cli import commands
 from cluster_cli.output.render import Screen, printable
 from cluster_cli.session import Session
@@ -37,15 +37,14 @@ def perform(
     session.client.notes.clear()  # They describe supposed changes.
     if session.whatif or planned["details"].get("problems") or not planned["steps"]:
         return _report(planned)
-    if planned["risks"]:
-        session.require_force(" ".join(planned["risks"]))
     for warning in planned["warnings"]:
         session.progress(printable(warning))
     final = checked(planned["details"]) if checked else start
+    if planned["risks"] and "force" in declaration_of(final).parameters:
+        final = Start(*Change(*final).replacing("force", True))  # Its steps check again what was just accepted.
     if not has_limit:
         return _outcome(commands.operation.complete(session, final, until=until))
-    session.on_risk = "proceed"
-    return commands.operation.perform(session, final, _outcome)
+    return commands.operation.run(session, final, _outcome)
 
 
 def _report(planned: OperationPreview) -> Screen:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from clussvc.model.messages import Message
+from clussvc.model.risks import RiskKind
 from clussvc.model.suggestions import Action, Advice, Suggestion
 
 
@@ -14,11 +15,12 @@ from clussvc.model.suggestions import Action, Advice, Suggestion
 class Verdict:
     """One result of ``check_change``. Create it with one of the class methods."""
 
-    kind: Literal["refusal", "warning", "note", "effect"]
+    kind: Literal["refusal", "warning", "note", "effect", "risk"]
     text: str
     property: str = ""
     remedy: str = ""
     code: str = "bad-property"
+    risk_kind: str = ""
 
     def sentence(self, resource_name: str) -> str:
         """Return the text as a whole sentence, without the remedy."""
@@ -38,6 +40,13 @@ class Verdict:
     def doubt(cls, name: str, reason: str) -> Verdict:
         """Like ``refusal``, for a value that is only probably wrong. It is accepted with a warning."""
         return cls(kind="warning", property=name, text=reason)
+
+    @classmethod
+    def risk(cls, name: str, reason: str, kind: str, *, code: str = "type-risk") -> Verdict:
+        """Like ``refusal``, but the caller can accept it. ``kind`` is a kind of risk, such as ``loses-data``.
+        Validation ignores it.
+        """
+        return cls(kind="risk", property=name, text=reason, code=code, risk_kind=RiskKind(kind).value)
 
     @classmethod
     def warning(cls, sentence: str, remedy: str = "", *, code: str = "type-warning") -> Verdict:

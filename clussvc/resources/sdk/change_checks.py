@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
+from clussvc.model.risks import RiskKind
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change, Values
 
 
 def opening(name: str, reason: str, *, refused: bool = True) -> Verdict:
-    """Describe how a change admits someone whom it does not name. Deliberate changes are not ``refused``."""
-    return Verdict.refusal(name, reason) if refused else Verdict.doubt(name, reason)
+    """Describe how a change admits someone whom it does not name. If that is not ``refused``, it is a risk."""
+    if refused:
+        return Verdict.refusal(name, reason)
+    return Verdict.risk(name, reason, RiskKind.WIDENS_ACCESS, code="access-widened")
 
 
 def lifted_restriction(name: str, effect: str, *, adds_entries: bool) -> Verdict:

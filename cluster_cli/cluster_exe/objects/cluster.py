@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import COMMON, HOLD, NODES, WAIT, WHAT_IF, hold, secret_options, status
-from cluster_cli.cluster_exe.spec import ANY_CHANGE, Invocation, ObjectSpec, action, modifier, query, windows_only
+from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query, windows_only
 from cluster_cli.commands import kinds
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
@@ -261,7 +261,6 @@ CLUSTER = ObjectSpec(
             "apply"
         ),
         modifier("/varfile:FILE", "With /apply: an environment file with such variables.").of("apply"),
-        modifier("/yes", "Do not ask for confirmation.").of(*ANY_CHANGE),
         *secret_options("quorumresource"),
         *(each._replace(aliases=("test",)) if each is WHAT_IF else each for each in COMMON),
         *_WINDOWS_OPTIONS,

@@ -10,7 +10,6 @@ from cluster_cli.cluster_exe.common_options import (
     LOG_MODIFIERS,
     ON_NODE,
     WAIT,
-    YES,
     secret_options,
     status,
 )
@@ -112,7 +111,6 @@ GROUP = ObjectSpec(
         query("NAME /logs", "group logs"),
         *LOG_MODIFIERS,
         WAIT.of("moveto", "online", "offline", "restart"),
-        YES,
         *secret_options("create"),
         *COMMON,
     ),

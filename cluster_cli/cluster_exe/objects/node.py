@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster_cli import commands
-from cluster_cli.cluster_exe.common_options import COMMON, HOLD, WAIT, YES, secret_options, status
+from cluster_cli.cluster_exe.common_options import COMMON, HOLD, WAIT, secret_options, status
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
@@ -63,7 +63,6 @@ NODE = ObjectSpec(
             "setattribute", "deleteattribute"
         ),
         WAIT.of("drain", "pause", "resume", "start", "stop", "evict", "forcecleanup", "replace"),
-        YES,
         *secret_options(),
         *COMMON,
     ),

@@ -17,7 +17,6 @@ from cluster_cli.cluster_exe.common_options import (
 from cluster_cli.cluster_exe.properties import values_of
 from cluster_cli.cluster_exe.spec import (
     ANY_ACTION,
-    ANY_CHANGE,
     Invocation,
     ObjectSpec,
     OptionSpec,
@@ -156,7 +155,6 @@ RESOURCE = ObjectSpec(
             run=_maintenance,
         ),
         action("NAME /forceleader:NODE", "resource promote", help="Promote that node's replica; commits may be lost."),
-        modifier("/yes", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(*ANY_CHANGE),
         query(
             "NAME /listdependencies|listdep",
             help="Show its direct dependencies.",

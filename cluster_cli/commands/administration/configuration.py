@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.requests import Change, Start
 from clussvc.compat.win32 import Win32
+from clussvc.model.risks import Risk, RiskKind
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties, yaml_file
@@ -66,11 +67,11 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
         return Screen(text=text.rstrip("\n"), data=document)
     if documents.is_backup(name):
         risk = f"{name} is a backup, which an export cannot replace: it has no keys or secrets."
-        if session.on_risk == "refuse":
+        if not session.asks and not session.confirmed:
             raise CommandFailed(
                 Win32.FILE_EXISTS, f"{risk} Choose another name, or delete the file first.", "file-exists"
             )
-        session.accept_risks([risk])
+        session.accept_risks([Risk.of(RiskKind.LOSES_DATA, "overwrites-backup", risk)])
     documents.write(name, text)
     return Screen(text=f"{what} was written to {name}.", data={"file": name})
 
@@ -290,22 +291,22 @@ def _make_changes(
     if session.whatif:
         return preview.screen(session, found)
     data |= {"impact": found["impact"]} if "impact" in found else {}
-    risks = impact.risks(found["impact"]) if "impact" in found else []
+    risks = [*map(Risk.from_plain, found["impact"].get("risks", ()))]
     # A script needs no confirmation for a harmless undo, just as it needed none for the change itself.
-    harmless = undoes and not risks and not found["impact"]["deletes"]
-    confirmed = session.confirmed or session.on_risk != "warn" or (harmless and not impact.at_terminal())
-    if confirmed:
-        session.accept_risks(risks)
+    harmless = undoes and not found["impact"]["risky"] and not found["impact"]["deletes"]
+    confirmed = session.confirmed or not session.asks or (harmless and not impact.at_terminal())
     if not confirmed:
         # One question covers the difference and its impact.
         shown = preview.paragraphs([text], impact.sections(found["impact"]) if "impact" in found else [])
         session.progress(f"{render.printable(shown)}\n")
         if session.json or not (impact.at_terminal() and impact.ask("Make this change?")):
-            message = " ".join([*(risks if session.json else ()), "Nothing was changed. Add /yes to make this change."])
+            texts = impact.cut([risk.text for risk in risks]) if session.json else []
+            message = " ".join([*texts, "Nothing was changed. Add /yes to make this change."])
             raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
+        session.accepted.update(risk.id for risk in risks)
         text = ""
     if found["steps"] > 1 or not _make_at_once(session, at_once):
-        _make_in_steps(session, in_steps)
+        _make_in_steps(session, at_once, in_steps)
     done = "The change was made."
     screen = Screen(text=f"{text}\n\n{done}" if text else done, data=data)
     started = _started_groups(found) if session.waits and session.timeout_s != 0 else []
@@ -342,9 +343,10 @@ def _make_at_once(session: Session, change: Change) -> bool:
     return True
 
 
-def _make_in_steps(session: Session, start: Start) -> None:
+def _make_in_steps(session: Session, at_once: Change, start: Start) -> None:
     from clussvc.admin.operations.client import fits_into_log
 
+    session.guard_previous_release(at_once)
     is_too_large = session.level >= 3 and not fits_into_log(start)
     if is_too_large:
         session.print_warning(

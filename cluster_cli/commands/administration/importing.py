@@ -22,6 +22,7 @@ from clussvc.model.messages import without_outcome
 from clussvc.model.reports import Report
 from clussvc.model.resources.ocf_agents import NO_VALIDATION
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
+from clussvc.model.risks import Risk, RiskKind
 from clussvc.model.user_input.text import read_text
 from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination
@@ -117,8 +118,9 @@ def _carry_out(plan: Plan, target: _Target, creates: bool) -> Screen:
     if not changes:
         lines.append("Nothing in it can be imported.")
     elif creates:
-        if plan.untranslated and session.on_risk == "refuse":
-            session.accept_risks(["The translation is incomplete; --dry-run lists what is missing."])
+        if plan.untranslated and not session.asks:
+            text = "The translation is incomplete; --dry-run lists what is missing."
+            session.accept_risks([Risk.of(RiskKind.WEAKENS_PROTECTION, "incomplete-import", text)])
         session.change_many(changes)
         lines += _next_steps(plan)
     elif refused is not None:

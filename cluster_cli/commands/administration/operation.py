@@ -14,6 +14,8 @@ from clussvc.api.requests import Change, Start
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import SUPERSEDED
+from clussvc.model.risks import ALL
+from cluster_cli.commands import preview
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import SECONDS, Number
 from cluster_cli.output import render, tables, terminal
@@ -32,11 +34,10 @@ _NUMBER: Final = argument("number", Number("operation", 1))
 
 def perform(session: Session, start: Start, finished: Callable[[OperationRow], Screen]) -> Screen:
     """Preview an operation, have its risks confirmed, and run it. ``finished`` shows one that has succeeded."""
-    if session.whatif or session.on_risk != "proceed":
+    if session.whatif or ALL not in session.accepted:
         planned = plan_of(session, start)
         if session.whatif:
             return _preview(session, planned)
-        session.accept_risks(planned["risks"])
         for warning in planned["warnings"]:
             session.print_warning(f"Warning: {warning}")
     return run(session, start, finished)
@@ -58,8 +59,11 @@ def complete(
 
 
 def plan_of(session: Session, start: Start) -> OperationPreview:
-    """Return what an operation would do. It is refused if its start would be."""
-    return client.preview(session.client, start)
+    """Return what an operation would do, and collect the consent for its risks. It is refused if its start would be."""
+    planned = client.preview(session.client, start)
+    if not planned["details"].get("problems"):
+        session.accept_risks(client.risks_of(planned))
+    return planned
 
 
 def follow(
@@ -78,11 +82,12 @@ def follow(
         latest[:] = [row]
         return until is not None and until(row)
 
-    with _left_running(session, latest):
+    def perform_start() -> OperationRow:
         return client.perform(
             session.client,
             start,
             reason=session.reason,
+            accept=session.accepted,
             request_id=session.request,
             limit_s=limit_s,
             in_client=in_client,
@@ -91,12 +96,13 @@ def follow(
             until=is_enough,
         )
 
+    with _left_running(session, latest):
+        return session.with_consent(perform_start)
+
 
 def _preview(session: Session, planned: OperationPreview) -> Screen:
     for note in (*planned["notes"], *planned["warnings"]):
         session.note(note)
-    for risk in planned["risks"]:
-        session.require_force(risk)
     session.change_many([Change(*change) for change in planned["changes"]])
     lines = [f"The {planned['description']} would have these steps: {', '.join(map(_step_name, planned['steps']))}."]
     text = "\n".join([*lines, *(f"Warning: {risk}" for risk in planned["risks"]), "Nothing was changed."])
@@ -241,14 +247,10 @@ def abandon(session: Session, number: int) -> Screen:
         message = f"Operation {number} has already ended; its status is {row['status']}."
         raise CommandFailed(Win32.INVALID_STATE, message, "operation-ended")
     leftovers = session.call(api.operation.leftovers(number))
-    risks = [f"Operation {number} would end without a rollback.", *leftovers]
     if session.whatif:
-        for risk in risks:
-            session.require_force(risk)
-        text = "\n".join([*risks, "Nothing was changed."])
-        return Screen(text=text, data={"leftovers": leftovers, "done": text})
-    session.refuse_unconfirmed_risks()
-    session.accept_risks(risks)
+        session.change(api.operation.abandon(number))
+        screen = preview.what_if(session)
+        return replace(screen, data={**screen.data, "leftovers": leftovers, "done": screen.text})
     for attempt in range(1, ABANDON_ATTEMPTS + 1):
         try:
             session.change(api.operation.abandon(number))

@@ -100,14 +100,6 @@ def finish_upgrade(session: Session) -> Screen:
     """Raise the functional level once all nodes run this release. This cannot be undone."""
     data = session.call(api.cluster.version())
     if data.get("level", 0) < data.get("level_max", 0):
-        # Nodes of earlier releases lack the query.
-        warnings = session.call(api.fence.order_warnings()) if data["level_max"] >= 3 else []
-        if session.whatif:
-            for warning in warnings:
-                session.note(warning)
-                session.require_force(warning)
-        else:
-            session.accept_risks(warnings)
         session.change(api.cluster.upgrade())
         data = session.call(api.cluster.version())
         return common.done(f"The cluster is now at functional level {data['level']}.")

@@ -17,6 +17,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
+from clussvc.model.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
@@ -130,8 +131,6 @@ def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
     """
     session.require_level(4)
     name = common.single(session.call(api.node.status(node)))["name"]
-    if not session.whatif:
-        session.assess([api.node.replace(name)], only="data-lost")
     session.change(api.node.replace(name))
     progress, reason = common.wait_for_outcome(session, "node evict", name, session.limit_s(EVICTION_S))
     if progress is not WaitState.DONE:
@@ -270,9 +269,10 @@ def start(session: Session, node: str | None, **options: str | bool | None) -> S
     switches = [_switch(name, value) for name, value in options.items() if value not in (None, False)]
     running = _check_start(session, node, is_special=bool(switches))
     if options["force_quorum"] is not None:
-        recovery.confirm_forced_quorum(session, _forced_nodes(session, str(options["force_quorum"]), running))
+        session.accept_risks([forced_quorum_risk(_forced_nodes(session, str(options["force_quorum"]), running))])
     if options["reset_quorum_log"]:
-        recovery.confirm(session, "Changes that are only in the damaged log are lost.")
+        text = "Changes that are only in the damaged log are lost."
+        session.accept_risks([Risk.of(RiskKind.LOSES_DATA, "resets-log", text)])
     session.close()
     remarks = start_local_service(session, switches, restart=bool(running))
     stays_out = options["fix_quorum"] or options["no_quorum_logging"]
@@ -388,7 +388,8 @@ def force_cleanup(session: Session, node: str | None) -> Screen:
             f"stop {running}. To remove a node from the cluster, use 'cluster node evict'.",
             "node-already-up",
         )
-    session.require_force("This machine's copy of the configuration and its keys would be deleted.")
+    text = "This machine's copy of the configuration and its keys would be deleted."
+    session.accept_risks([Risk.of(RiskKind.WEAKENS_PROTECTION, "deletes-node-state", text)])
     limit_s = session.bounded_limit_s(WAIT_FOR_MONITORS_S)
     args = [
         "forcecleanup",
@@ -438,7 +439,6 @@ def delete_attribute(session: Session, node: str, name: str, transient: bool) ->
 
 def _change_attribute(session: Session, request: Change) -> Screen:
     session.require_level_2_release()
-    session.refuse_unconfirmed_risks()
     session.change(request)
     return attributes(session, request.argument("name"))
 
@@ -447,7 +447,6 @@ def _change_attribute(session: Session, request: Change) -> Screen:
 @_NAME
 def fence(session: Session, node: str) -> Screen:
     """Power a machine off with its fence devices. Needs --force."""
-    session.require_force(f"Node '{node}' would be powered off at once, without moving its groups first.")
     session.progress(f"Fencing node '{node}'...\n")
     session.change(api.node.fence(node))
     return common.table(session, "node", node)
@@ -460,7 +459,6 @@ def confirm_down(session: Session, node: str) -> Screen:
 
     Its groups then fail over at once.
     """
-    session.require_force(f"If node '{node}' is still running, its groups would run twice and may corrupt their data.")
     session.change(api.node.confirm_down(node))
     return common.table(session, "node", node)
 

@@ -139,13 +139,6 @@ def set_witness_credential(session: Session, file: str) -> Screen:
 @change("quorum unset-witness")
 def unset_witness(session: Session) -> Screen:
     """Remove the witness."""
-    before = session.call(api.cluster.quorum())
-    voters = len(before["voters"])
-    fencing_takes_over = bool(before.get("fencing_tie_breaker")) and voters + len(before["without_vote"]) == 2
-    if before["witness"] and voters % 2 == 0 and not fencing_takes_over:
-        session.require_force(
-            f"Without the witness, the loss of {voters // 2} of the {voters} voters can stop all groups."
-        )
     return set_witness(session, "none", None)
 
 

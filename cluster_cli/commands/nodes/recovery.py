@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final
 
 from clussvc import api
@@ -17,21 +16,6 @@ LEASE_MARGIN_S: Final = 0.5
 NOT_READY: Final = "no-configuration"
 """The error of a service that has not read a configuration from its log yet."""
 _NO_SERVICE: Final = ("service-not-running", "connection-lost", "cannot-connect")
-
-
-def confirm_forced_quorum(session: Session, nodes: Sequence[str]) -> None:
-    """Require the confirmation that only these nodes run."""
-    confirm(
-        session,
-        f"This forces quorum on {', '.join(nodes)}. All other nodes must be stopped or powered off, or groups can run "
-        "twice and corrupt their data. Changes that only the other nodes have are lost.",
-    )
-
-
-def confirm(session: Session, risk: str) -> None:
-    """Require --force, /yes or an answer at the terminal."""
-    session.refuse_unconfirmed_risks()
-    session.accept_risks([risk])
 
 
 def loses_quorum(session: Session) -> bool:
@@ -60,7 +44,6 @@ def membership(session: Session) -> tuple[WaitState, str]:
 
 def force_for_repair(session: Session, node: str) -> None:
     """Force quorum on a node that was started with fixquorum, and wait until its quorum can be changed."""
-    confirm_forced_quorum(session, [node])
     try:
         session.call(api.cluster.force_quorum(node))
     except ClusterError as problem:

@@ -14,14 +14,12 @@ from cluster_cli.commands.declaration import change, flag, option
 from cluster_cli.commands.kinds import TEXT
 from cluster_cli.commands.nodes import node
 from cluster_cli.inputs.lists import split_list
-from cluster_cli.output import impact
 from cluster_cli.output.render import Screen
 from cluster_cli.remote import ssh
-from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session, UsageError, WaitState
+from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 WAIT_S: Final = 120.0
 """How long a start waits without ``/wait``. A stop waits for as long as the timeouts of the resources allow."""
-_RISK: Final = "All groups and the cluster service on all nodes would stop."
 _NO_SERVICE: Final = ("connection-lost", "service-not-running", "cannot-connect")
 
 
@@ -43,14 +41,6 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
     _require_all("stop", all_)
     session.require_level_2_release("Take all groups offline and stop each node instead.")
     limit_s = session.limit_s()
-    interruptions = _interruptions(session)
-    if session.whatif:
-        session.require_force(_RISK)
-    else:
-        _confirm(session, interruptions)
-    if session.whatif or session.confirmed:
-        for interruption in interruptions:
-            session.print_warning(f"Warning: {interruption}")
     session.progress("Stopping all groups, then the cluster service on all nodes...")
     session.change(api.cluster.shut_down())
     try:
@@ -65,25 +55,6 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
         return common.with_outcome(progress, reason, common.done("The cluster has not stopped."))
     session.close()  # The notes of earlier answers describe a node that was still stopping.
     return common.done("The cluster has stopped. To start it, run on any node: cluster start --all")
-
-
-def _interruptions(session: Session) -> list[str]:
-    """Return a sentence for each running operation."""
-    rows = session.call(api.operation.list()) if session.level >= 3 else []
-    return [
-        f"Operation {row['number']} ({row['description']}) is running. The stop may make it fail; otherwise it "
-        "continues when the cluster starts."
-        for row in rows
-        if not row["ended"]
-    ]
-
-
-def _confirm(session: Session, interruptions: list[str]) -> None:
-    risk = " ".join([_RISK, *interruptions])
-    if session.on_risk == "warn" and not session.confirmed and (session.json or not impact.at_terminal()):
-        raise CommandFailed(STATUS_CANCELLED, f"{risk} Nothing was changed; add /yes to do it.", "not-confirmed")
-    if not session.confirmed:
-        session.accept_risks([risk])
 
 
 def _still_answers(session: Session) -> tuple[WaitState, str]:

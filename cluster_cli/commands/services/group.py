@@ -132,10 +132,9 @@ def delete(session: Session, group: str) -> Screen:
     changes = [api.resource.delete(resource) for resource in resources]
     changes += [] if in_two_steps else [api.group.delete(name)]
     replicas = session.call(api.group.health(name))["replica_group"] if session.has_impact else ""
-    if not session.whatif:
-        session.assess(changes)
     session.progress(f"Deleting resource group '{name}'...")
     if in_two_steps and not session.whatif:
+        session.guard_previous_release(api.cluster.change_many(changes))
         commands.operation.complete(session, api.group.delete_with_resources(name))
     else:
         session.change_many(changes)
@@ -280,7 +279,6 @@ def add_dependency(session: Session, group: str, provider: str, local: bool, sof
     It starts after the provider, and stops before the provider stops or moves.
     """
     session.require_level_2_release()
-    session.refuse_unconfirmed_risks()
     session.change(api.group.add_dependency(group, provider, local, soft))
     return dependencies(session, group)
 

@@ -93,7 +93,6 @@ def rebalance(session: Session) -> Screen:
     lines = [f"  {one['group']}: {one['source']} -> {one['target']}, because {one['because']}" for one in plan["moves"]]
     targets = {one["group"]: one["target"] for one in plan["moves"]}
     dependents = moving.online_dependents(session, [*targets])
-    session.refuse_unconfirmed_risks()
     session.progress("Rebalancing...\n")
     session.change(api.group.rebalance(targets))
     if session.whatif:

@@ -88,8 +88,6 @@ def delete(session: Session, farm: str, whole_group: bool) -> Screen:
     If anything still runs, this needs --force.
     """
     plan = session.call(api.nlb.deletion(farm, whole_group))
-    if not session.force and (risks := waiting.deletion_risks(session, plan)):
-        session.require_force(" ".join(risks))
     start = api.nlb.stop_and_delete(plan["name"], whole_group)
     return operation.perform(session, start, lambda _: waiting.deleted(plan))
 

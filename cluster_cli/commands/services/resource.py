@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.requests import Change
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
 from clussvc.compat.details import fails_alone
 from clussvc.compat.win32 import Win32
@@ -84,7 +83,9 @@ def status(
         if in_sync := one.get("in_step"):
             session.note(f"In sync with '{one['name']}' and eligible for promotion: {', '.join(in_sync)}.")
         if name and (position := one.get("position")):
-            session.note(f"A node is promoted only if its data has reached {_position(position)}.")
+            from clussvc.model.resources.replicas import describe_position
+
+            session.note(f"A node is promoted only if its data has reached {describe_position(position)}.")
         if name and one.get("copies"):
             _note_replicas(session, one["copies"], has_primary=one["state"] == "Online")
     subject = f"resource '{rows[0]['name']}'" if name and rows else "all available resources"
@@ -237,7 +238,6 @@ def stop(session: Session, resource: str, node: str | None) -> Screen:
 def disable(session: Session, resource: str) -> Screen:
     """Stop a resource and its dependents, and skip them when the group starts."""
     session.require_level_2_release()
-    session.refuse_unconfirmed_risks()
     session.progress(f"Disabling resource '{resource}'...\n")
     session.change(api.resource.disable(resource))
     return common.wait_and_show(session, "resource offline", resource, session.limit_s(WAIT_S))
@@ -362,7 +362,6 @@ properties.declare("resource", "resource", RESOURCE)
 def add_dependency(session: Session, resource: str, provider: str) -> Screen:
     """Make a resource depend on another."""
     request = api.resource.add_dependency(resource, provider)
-    _confirm_subnets(session, [request])
     session.progress(f"Making resource '{resource}' depend on resource '{provider}'...\n")
     session.change(request)
     return dependencies(session, resource)
@@ -374,7 +373,6 @@ def add_dependency(session: Session, resource: str, provider: str) -> Screen:
 def remove_dependency(session: Session, resource: str, provider: str) -> Screen:
     """Remove a dependency."""
     request = api.resource.remove_dependency(resource, provider)
-    _confirm_subnets(session, [request])
     session.progress(f"Removing the dependency of resource '{resource}' on resource '{provider}'...\n")
     session.change(request)
     return dependencies(session, resource)
@@ -398,16 +396,8 @@ def set_dependencies(session: Session, resource: str, expression: str) -> Screen
     changes = [request(resource, each) for request, some in steps for each in sorted(some)]
     if sets[1:] or _alternatives(session, resource):
         changes.append(api.resource.set_alternatives(resource, expression))
-    _confirm_subnets(session, changes)
     session.change_many(changes)
     return dependencies(session, resource)
-
-
-def _confirm_subnets(session: Session, changes: Sequence[Change]) -> None:
-    """Require a confirmation if these dependency changes take nodes away from a multi-subnet group."""
-    if changes and not session.whatif:
-        session.refuse_unconfirmed_risks()
-        session.assess(changes, only="subnet-dependency")
 
 
 def _alternatives(session: Session, name: str) -> str:
@@ -461,10 +451,7 @@ def add_owner(session: Session, resource: str, node: str | None, all_: bool = Fa
 @argument("node", NODE)
 def remove_owner(session: Session, resource: str, node: str) -> Screen:
     """Remove a possible owner."""
-    removal = api.resource.remove_owner(resource, node)
-    if not session.whatif:
-        session.assess([removal], only="data-lost")
-    session.change(removal)
+    session.change(api.resource.remove_owner(resource, node))
     return owners(session, resource)
 
 
@@ -534,114 +521,12 @@ def promote(session: Session, resource: str, node: str) -> Screen:
 
     If commits may be lost, this needs --force. For a planned switchover, use 'cluster group move'.
     """
-    (one,) = session.call(api.resource.status(resource))
-    _refuse_unproven(session, one, node)
-    _refuse_file_copy(session, one, node)
-    in_sync, force = one.get("in_step", []), session.option("force")
-    awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
-    if awaited and not session.confirmed:
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"{', '.join(awaited)} may have commits that {node} lacks, and no record shows whether that is so. They "
-            f"are lost if {node} is promoted. Start the replicas on those nodes if you can. If not, add {force}.",
-            "may-lose-commits",
-        )
-    _refuse_older(session, one, node)
-    if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not session.confirmed:
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"The replica on {node} was out of sync: promoting it permanently loses the commits made since it was "
-            f"last in sync.{_describe_loss(one.get('copies', ()), in_sync, node)} Recorded as in sync: "
-            f"{', '.join(in_sync)}. Use one of these if it has the right data. If not, add {force}.",
-            "may-lose-commits",
-        )
-    if one.get("read_quorum") and one["state"] != "Online" and not session.confirmed:
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"Commits did not wait for every replica, so {node} may lack some, which are then lost. Start the replicas"
-            f" on {one['read_quorum']} of {', '.join(in_sync)} if you can. If not, add {force}.",
-            "may-lose-commits",
-        )
-    stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
-    if stale and not in_sync and not session.confirmed:
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"The replica on {node} has a negative or missing promotion score, so its data may be stale, and "
-            "promoting it loses whatever is missing. Bring back a node with current data if you can. If not, add "
-            f"{force}.",
-            "may-lose-commits",
-        )
-    if in_sync and one.get("position") and one["node"] and one["state"] != "Online" and not session.confirmed:
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"The data on {node} would be promoted without a check that it has reached the recorded position "
-            f"({_position(one['position'])}). Missing commits are then removed from all nodes. If you have restored a "
-            f"backup there, or accept the loss, add {force}.",
-            "may-lose-commits",
-        )
     session.change(api.resource.force_leader(resource, node))
     screen = status(session, resource, None)
     if not session.whatif and screen.data[0]["state"] != "Online":
-        session.note(f"The replica on {node} was chosen, and is promoted as soon as '{one['name']}' starts there.")
+        name = screen.data[0]["name"]
+        session.note(f"The replica on {node} was chosen, and is promoted as soon as '{name}' starts there.")
     return screen
-
-
-def _refuse_file_copy(session: Session, resource: Mapping[str, Any], node: str) -> None:
-    """Require a confirmation for a script that copies files. It then starts without comparing the copies."""
-    if not resource.get("copies_files") or session.confirmed:
-        return
-    ages = "".join(f" {copy['node']} {copy['words']}." for copy in resource.get("copies", ()))
-    raise CommandFailed(
-        Win32.INVALID_PARAMETER,
-        f"The files of '{resource['name']}' on {node} would replace those of all other nodes, even newer ones.{ages} "
-        f"To accept that, add {session.option('force')}.",
-        "may-lose-commits",
-    )
-
-
-def _refuse_older(session: Session, primary: Mapping[str, Any], node: str) -> None:
-    """Require a confirmation for a replica that lacks data which the comparison has found on another node."""
-    newest = primary.get("newest")
-    if newest is None or session.confirmed or node.casefold() in (name.casefold() for name in newest):
-        return
-    remedy = f"Use {' or '.join(newest)}" if newest else "The copies have diverged, so compare them first"
-    raise CommandFailed(
-        Win32.INVALID_PARAMETER,
-        f"Another replica has commits that {node} lacks, which are lost if {node} is promoted. {remedy}. To accept the"
-        f" loss, add {session.option('force')}.",
-        "may-lose-commits",
-    )
-
-
-def _refuse_unproven(session: Session, primary: Mapping[str, Any], node: str) -> None:
-    """Require a confirmation for a replica that is recorded as in sync, but may have lost commits in a restart."""
-    doubtful = {name.casefold() for name in primary.get("unproven", ()) if name in primary["in_step"]}
-    if node.casefold() in doubtful and primary["state"] != "Online" and not session.confirmed:
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"The replica on {node} was restarted, and may lack commits that it had acknowledged. Start the node of the"
-            f" last primary if you can. If not, add {session.option('force')}.",
-            "may-lose-commits",
-        )
-
-
-def _position(position: Mapping[str, Any]) -> str:
-    high, low = divmod(position["offset"], 1 << 32)
-    return f"timeline {position['timeline']}, WAL position {high:X}/{low:X}"
-
-
-def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str], node: str) -> str:
-    """Describe the loss, and name a replica with more data. The primary may have committed after its last report."""
-    known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
-    chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
-    if chosen is None:
-        return " The amount is unknown."
-    newest, best = known[0], next(each for each in known if each["node"] not in in_sync)
-    amount = "The amount is unknown."
-    if (size := newest["fitness"] - chosen["fitness"]) > 0:
-        amount = f"That is at least {size:,} bytes, and whatever the primary wrote after its last report."
-    better = f" The replica on {best['node']} has more." if best["fitness"] > chosen["fitness"] else ""
-    return f" It may lack everything since {render.utc(chosen['until_ms'])} UTC. {amount}{better}"
 
 
 common.declare_explain(RESOURCE, "Explain a resource's state.")

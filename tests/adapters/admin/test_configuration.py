@@ -41,7 +41,7 @@ def cluster(place: AdminFixture, local: ClusterClient) -> ClusterClient:
 def apply(cluster: ClusterClient, document: dict[str, Any], *, prune: bool = False) -> dict[str, Any]:
     found = cluster.call("Configuration", "compare", document, prune)
     if found["changed"]:
-        cluster.change("Configuration", "apply", document, found["digest"], prune)
+        cluster.change("Configuration", "apply", document, found["digest"], prune, accept=["deletes-running"])
     return dict(found)
 
 
@@ -58,7 +58,7 @@ def test_an_export_does_not_differ_from_the_cluster(cluster: ClusterClient) -> N
 def test_applying_an_export_recreates_deleted_objects(cluster: ClusterClient) -> None:
     document = cluster.call("Configuration", "export")
     for name in ("B", "A"):
-        cluster.change("Resource", "delete", name)
+        cluster.change("Resource", "delete", name, accept=["stops-service"])
     cluster.change("Group", "delete", "WEB")
     cluster.change("Network", "set_properties", "Cluster Network 1", assigned(Description="y"), [])
     cluster.change("ResourceType", "set_properties", "Marker", assigned(LooksAlivePollInterval=77), [])
@@ -158,7 +158,7 @@ def test_a_change_of_several_steps_is_previewed_as_a_whole(cluster: ClusterClien
 
 def test_a_secret_that_is_written_into_the_file_brings_the_resource_online(cluster: ClusterClient) -> None:
     document = cluster.call("Configuration", "export")
-    cluster.change("Resource", "delete", "B")
+    cluster.change("Resource", "delete", "B", accept=["stops-service"])
     document["groups"]["WEB"]["Resources"]["B"]["Parameters"]["Password"] = "hunter3"
     apply(cluster, document)
 
@@ -208,9 +208,9 @@ def test_a_restore_undoes_every_kind_of_change(cluster: ClusterClient) -> None:
 
 def test_a_deleted_resource_is_restored_without_its_secret(cluster: ClusterClient) -> None:
     then = newest(cluster)
-    cluster.change("Resource", "delete", "B")
+    cluster.change("Resource", "delete", "B", accept=["stops-service"])
     cluster.change("Resource", "create", "B", "Generic Application", "ALL")
-    cluster.change("Resource", "delete", "B")
+    cluster.change("Resource", "delete", "B", accept=["stops-service"])
 
     note, *_ = restored(cluster, then)
     assert "Password of B" in note
@@ -226,7 +226,7 @@ def test_a_restore_across_a_recreated_and_renamed_group(cluster: ClusterClient) 
 
     make()
     then, before = newest(cluster), cluster.call("Configuration", "export")
-    cluster.change("Resource", "delete", "R")
+    cluster.change("Resource", "delete", "R", accept=["stops-service"])
     cluster.change("Group", "delete", "OLD")
     make()
     cluster.change("Group", "set_properties", "OLD", assigned(FailoverThreshold=0), [])

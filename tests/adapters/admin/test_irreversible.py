@@ -23,7 +23,7 @@ def test_no_node_is_fenced_without_quorum_or_within_a_batch(place, local):
     add_device(local, "PDU")
     refusal(local.change_many, [("Node", "fence", "NODE2"), ("Group", "delete", "no such group")])
     place.access.quorum = False
-    assert "no-quorum" == refusal(local.change, "Node", "fence", "NODE2").code
+    assert "no-quorum" == refusal(local.change, "Node", "fence", "NODE2", accept=["all"]).code
     assert [] == place.access.switched
 
 
@@ -36,7 +36,7 @@ def test_fencing_that_costs_quorum_is_reported_as_done(place, local, monkeypatch
         place.access.quorum = False
 
     monkeypatch.setattr(place.access, "fence_level", switch_and_lose_quorum)
-    report = refusal(local.change, "Node", "fence", "NODE2")
+    report = refusal(local.change, "Node", "fence", "NODE2", accept=["all"])
 
     assert "PDU powered off node NODE2" in report.message and "Nothing was changed" not in report.message
     assert "fence.requested" in [entry.record.name for entry in place.access.history(after=0, limit=1000)]
@@ -45,7 +45,7 @@ def test_fencing_that_costs_quorum_is_reported_as_done(place, local, monkeypatch
 def test_manual_fencing_uses_all_devices_of_the_first_level(place, local):
     for name, order in (("LEFT", 100), ("RIGHT", 100), ("SPARE", 200)):
         add_device(local, name, Order=order)
-    local.change("Node", "fence", "NODE2")
+    local.change("Node", "fence", "NODE2", accept=["all"])
     assert [("LEFT", "off"), ("RIGHT", "off")] == place.access.switched
 
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from cluster_cli.session import CommandFailed
+from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, cluster
-from tests.cli.test_confirmations import FAILED, run
+from tests.cli.test_confirmations import FAILED
 
 __all__ = ["cluster"]
 
@@ -45,8 +45,7 @@ def test_a_command_names_the_group_that_it_stops(pair, command):
 
 def test_a_drain_that_stops_a_group_needs_force_in_the_new_form(pair):
     pair(*OUTRANKS)
-    with pytest.raises(CommandFailed, match="Group LOW would stop"):
-        run(pair, "node NODE1 /pause /drain", on_risk="refuse")
+    assert "Group LOW would stop" in linux_style(pair, "node drain NODE1", status=7)
     assert not pair.access.config().node_named("NODE1").paused
 
 

@@ -347,7 +347,7 @@ def test_the_start_of_an_operation_returns_at_once(page, words, role):
     page.run(call("group delete", group="SQL"))
     page.access.runs_operations = False
 
-    reply = page.run(call(words, group="SQL Replicas"))
+    reply = page.run(call(words, group="SQL Replicas"), accept=["deletes-running"])
 
     (running,) = page.send({"ask": ["Insight", "health"]})["operations"]
     assert reply["operation"] == running["number"]

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 
-import pytest
-
 from clussvc.global_update.updates import ReportUnready, SetResourceWarning
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.service.queries.node_query import NodeQueries
-from cluster_cli.session import CommandFailed
+from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.test_confirmations import run, running
 
@@ -60,9 +58,8 @@ def test_a_restart_is_checked_on_the_owner(running):
     assert warnings() == [("APP may not start again on NODE1: there is no program serve on NODE1.", False)]
     running.access.replies["NODE2"] = MISSING
     assert warnings() == [("APP would probably not start again on NODE1: there is no program serve on NODE1.", True)]
-    for line in ("res APP /restart", "group WEB /restart"):
-        with pytest.raises(CommandFailed, match="would probably not start again"):
-            run(running, line, on_risk="refuse")
+    for line in ("resource restart APP", "group restart WEB"):
+        assert "would probably not start again" in linux_style(running, line, status=7)
 
 
 def test_status_does_not_advise_a_restart_that_other_nodes_know_to_fail(running):

@@ -98,7 +98,7 @@ def test_a_stopped_member_of_a_team(user):
     user.run(
         "cluster nlb create {other} --group {app} --address 10.2.0.200/24 --hosts n1,n2",
         "cluster resource set {app} TeamID=wall Master=1",
-        "cluster resource set {other} TeamID=wall ReverseHash=1",
+        "cluster resource set {other} TeamID=wall ReverseHash=1 --force",
         "cluster group start {app}",
         "nlb stop {other}:n2",
     )

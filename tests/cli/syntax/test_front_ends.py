@@ -21,6 +21,7 @@ pytestmark = syntax_trees.shares_trees
 
 WITHOUT_A_COMMAND = {
     "Cluster.any_node_may_fail": "Cluster.any_may_fail has replaced it.",
+    "Fence.order_warnings": "Cluster.upgrade has them as risks.",
     "Cluster.fingerprint": "It compares nodes in tests and in validation.",
     "Cluster.next_page": "A long poll of the web console.",
     "Cluster.next_status": "A long poll of the web console.",

@@ -198,7 +198,7 @@ NEED_MORE = {
     "stop --all --force": "/shutdown /yes",
     "start --all --hosts A,B": "/startup /nodes:A,B",
     "node fence N --force": "node N /fence",
-    "node confirm-down N --force": "node N /confirmdown",
+    "node confirm-down N --force": "node N /confirmdown /yes",
     "node attributes N": "node N /attributes",
     "node set-attribute N site=a --transient": "node N /setattribute:site=a /transient",
     "node delete-attribute N site": "node N /deleteattribute:site",

@@ -25,8 +25,8 @@ def test_a_store_that_one_node_cannot_use_needs_force(access):
     access.replies["NODE2"] = {"trouble": "third:3346 is unreachable"}
     before = access.config()
 
-    assert "NODE2 cannot use it" in handler(access).set_witness_store("request-1", URL, "other")["report"]["message"]
-    assert "not replaced" in handler(access).set_witness_store("request-2", "", "other")["report"]["message"]
+    assert "NODE2 cannot use this" in handler(access).set_witness_store("request-1", URL, "other")["report"]["message"]
+    assert "new credential" in handler(access).set_witness_store("request-2", "", "other")["report"]["message"]
     assert before == access.config()
     assert "NODE2 cannot use" in handler(access).set_witness_store("request-3", URL, "other", True)["notes"][0]
 

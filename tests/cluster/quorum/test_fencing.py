@@ -172,7 +172,7 @@ def test_failed_fencing_is_reported_and_confirmdown_ends_the_wait(cluster: Clust
     time.sleep(2)
     assert cluster.group(on=second) == GroupState(node=first.name, state="Unknown"), f"{GROUP} moved"
     assert cluster.group_footprint(second) == cluster.group_footprint(third) == []
-    cluster.command("node", first.name, "/confirmdown", on=third)
+    cluster.command("node", first.name, "/confirmdown", "/yes", on=third)
     wait_failover(cluster, first, on=second)
     (strip.directory / "broken").unlink()
 

@@ -203,7 +203,7 @@ def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
     database.mount(stale)
     stale.start_service(f"/forcequorum:{stale.name}")
     for node in (other, primary):
-        database.command("node", node.name, "/confirmdown")
+        database.command("node", node.name, "/confirmdown", "/yes")
     wait_until(
         lambda: "may have later commits" in run_cli(stale.socket, ("res", "SQL Leader")).stderr,
         "the status has the cause",

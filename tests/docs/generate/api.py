@@ -35,7 +35,8 @@ def _client() -> str:
 def _method_item(declared: Declaration) -> str:
     how = "call" if isinstance(declared, QueryType) else "operation" if isinstance(declared, StartType) else "change"
     description = from_docstring(declared.function.__doc__)
-    return f"- {_signature(declared.function)} ({how}, {declared.role.word}). {description}\n"
+    risks = f" Risks: {', '.join(map(code, declared.risks))}." if declared.risks else ""
+    return f"- {_signature(declared.function)} ({how}, {declared.role.word}). {description}{risks}\n"
 
 
 def _methods() -> str:

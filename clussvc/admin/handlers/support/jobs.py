@@ -19,6 +19,7 @@ from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import broken, manifests
 from clussvc.packages.scope import require_own
+from clussvc.replication.rules.risks import job_risks
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.manifests import Manifest
 
@@ -34,6 +35,7 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
     resource = _resource_or_type(handler, resource_name)
     word, _, function = name.rpartition(":")
     manifest = _package_of(handler, resource, word)
+    handler.require_accepted(*job_risks(function, given, node_name))
     is_read_only = only_reads(function, manifest.read_only_jobs)
     if not is_read_only:
         handler.catch_up()

@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
-from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness import WITNESS_DOUBTFUL, Witness
 from clussvc.model.voting.witness_url import StoreKind, parse_store_url
 from clussvc.quorum.devices.file_share_witness import served_by_node
 from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore, StoreError
@@ -47,10 +47,11 @@ def prepare_store(witness: Witness, credential: str, *, cluster: str, nodes: Col
             stack.enter_context(closing(ObjectStore(location, credential, witness.token, REQUEST_TIMEOUT_S)))
             for _ in range(LANES * WRITERS)
         ]
-        if not force and not location.tls:
-            raise _refused(stores[0], "is reached without TLS; use https, or --force to accept that")
+        doubts = [] if location.tls else ["is reached without TLS; use https"]
         if not force and (reason := served_by_node(location.host, nodes)):
-            raise _refused(stores[0], f"{reason}; choose a third machine, or use --force to accept it")
+            doubts.append(f"{reason}; choose a third machine")
+        if doubts and not force:
+            raise ClusterError(WITNESS_DOUBTFUL, _refused(stores[0], ". It also ".join(doubts)).message)
         _create_identity(stores[0], identity_record(cluster, witness.token))
         _race_repeatedly(stores)
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.api.support.risks import DATA_LOSS, HARMLESS, LESS_PROTECTION, OUTAGE
 from clussvc.plugin.requests import ApiObject, Change, OperationRow, Role
 
 OBJECT: Final = ApiObject("MariaDB")
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("creation",))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("creation",), risks=HARMLESS)
 def adopt(group: str, node: str, data: str, creation: list[Change], config: str = "") -> OperationRow:
     """Turn the stopped server with the directory ``data`` on a node into a replicated group. ``creation`` holds the
     changes that create its groups, as the template mariadb-ha makes them. ``config`` is the server's option file, if
@@ -17,12 +18,12 @@ def adopt(group: str, node: str, data: str, creation: list[Change], config: str 
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", risks=OUTAGE)
 def roll_back_adoption(group: str) -> OperationRow:
     """Stop an adopted database, move its data back to where they came from, and delete its groups."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.backup_setup", secret=("secrets",))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.backup_setup", secret=("secrets",), risks=LESS_PROTECTION)
 def setup_backups(
     group: str,
     repository: str = "",
@@ -37,7 +38,7 @@ def setup_backups(
     """Set up or change archiving and scheduled backups, and take a backup. Empty arguments keep their values."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", secret=("secrets", "creation"))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", secret=("secrets", "creation"), risks=DATA_LOSS)
 def restore(
     group: str,
     time: str = "",
@@ -61,6 +62,6 @@ def restore(
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", risks=DATA_LOSS)
 def undo_restore(group: str, label: str | None = None, node: str | None = None) -> OperationRow:
     """Return to the data that the last restore has kept, or to those with this label. **Later commits are removed.**"""

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Final, TypedDict
 
 from clussvc.api.requests import ApiObject, Encoded
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 OBJECT: Final = ApiObject("Mirror")
@@ -76,7 +77,7 @@ def check_disk(
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR)
+@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
 def create(
     group: str,
     disks: dict[str, str],

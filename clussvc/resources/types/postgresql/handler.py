@@ -18,6 +18,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.operations.jobs import only_reads
 from clussvc.replication.handler import parts_of
+from clussvc.replication.rules.risks import job_risks
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
@@ -51,6 +52,7 @@ class PostgreSQLHandler(PackageHandler):
             message = "PostgreSQL operations need functional level 2. Upgrade all nodes, and raise the level."
             raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         given = json_object(arguments)
+        self.require_accepted(*job_risks(name, given, node))
         self.catch_up()
         target = self.node(node)
         values = {"values": self._values(group, target), "other_values": self._values(other, target)}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Change, Plain
+from clussvc.api.support.risks import DATA_LOSS, HARMLESS, LESS_PROTECTION, OUTAGE
 from clussvc.api.support.roles import Role
 from clussvc.replication.requests import ReplicaParts
 
@@ -26,7 +27,7 @@ def describe(group: str) -> DatabaseParts:
     """Return the groups, resources and nodes of the database whose primary or replicas are in this group."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=DATA_LOSS)
 def start_job(group: str, node: str, job_id: str, name: str, arguments: str, other: str = "") -> Plain:
     """Start a job on a node, once for each ``job_id``. ``arguments`` is a JSON object.
 
@@ -35,12 +36,12 @@ def start_job(group: str, node: str, job_id: str, name: str, arguments: str, oth
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def job(node: str, job_id: str, stop: bool = False) -> Plain:
     """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``. ``stop`` kills it."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", secret=("secrets", "creation"))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", secret=("secrets", "creation"), risks=DATA_LOSS)
 def restore(
     group: str,
     time: str = "",
@@ -67,12 +68,12 @@ def restore(
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore_undo")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore_undo", risks=DATA_LOSS)
 def undo_restore(group: str, label: str | None = None, node: str | None = None) -> OperationRow:
     """Return to the data that the last restore has kept, or to those with this label. **Later commits are removed.**"""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.backup_setup", secret=("secrets",))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.backup_setup", secret=("secrets",), risks=LESS_PROTECTION)
 def setup_backups(
     group: str,
     repository: str = "",
@@ -89,27 +90,27 @@ def setup_backups(
     """Set up or change WAL archiving and scheduled backups, and take a backup. Empty arguments keep their values."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.reinit")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.reinit", risks=DATA_LOSS)
 def reinit(group: str, node: str) -> OperationRow:
     """**Delete the data** of one replica, and wait until it has copied the primary or a backup."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.update")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.update", risks=OUTAGE)
 def update(group: str, programs: str = "", step_limit_s: float | None = 300) -> OperationRow:
     """Restart the servers that do not run the installed minor version, or the one in the directory ``programs``."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.upgrade")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.upgrade", risks=DATA_LOSS)
 def upgrade(group: str, version: int, programs: str = "", force: bool = False) -> OperationRow:
     """Upgrade to a major version with pg_upgrade, and keep the old data. ``force`` accepts the check's warnings."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.upgrade")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.upgrade", risks=DATA_LOSS)
 def roll_back_upgrade(group: str, node: str | None = None) -> OperationRow:
     """Return to the data and the version from before the last upgrade. **Later commits are removed.**"""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.adoption", secret=("creation",))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.adoption", secret=("creation",), risks=DATA_LOSS)
 def adopt(
     group: str,
     data: str,
@@ -128,12 +129,14 @@ def adopt(
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.adoption")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.adoption", risks=OUTAGE)
 def roll_back_adoption(group: str) -> OperationRow:
     """Stop an adopted database, and move its data back to where they came from."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.standby", secret=("creation", "source", "password", "secrets"))
+@OBJECT.operation(
+    Role.ADMINISTRATOR, ".operations.standby", secret=("creation", "source", "password", "secrets"), risks=HARMLESS
+)
 def follow(
     group: str,
     creation: list[Change],
@@ -151,6 +154,6 @@ def follow(
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.standby")
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.standby", risks=DATA_LOSS)
 def promote(group: str, when_source_stops: bool = False, force: bool = False) -> OperationRow:
     """Make a standby cluster accept writes. Without ``force``, it must see the source shut down cleanly."""

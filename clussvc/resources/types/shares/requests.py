@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, TypedDict
 
 from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -36,7 +37,7 @@ def describe(name: str | None = None) -> list[FileServerRow]:
     """Return all File Servers, or the one with this name or in this group, with their disks and names."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def start_job(server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
     """Start a job on a node, once for each ``job_id``. ``values`` are properties that are not stored yet.
 
@@ -44,19 +45,19 @@ def start_job(server: str, node: str, job_id: str, name: str, arguments: str, va
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def job(node: str, job_id: str) -> Plain:
     """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+@OBJECT.query(Role.ADMINISTRATOR, nature="action", risks=HARMLESS)
 def hold_password(node: str, key: str, password: str) -> None:
     """Keep a password in a node's memory for 15 minutes, for jobs with the argument ``password_key``. An empty one
     erases it. This is internal to :meth:`join` and :meth:`leave`.
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.membership", transient=("password",))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.membership", transient=("password",), risks=HARMLESS)
 def join(
     server: str,
     user: str,
@@ -75,6 +76,6 @@ def join(
     """Join a domain, with the options of ``cluster file-server join``. The password is never stored."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations.membership", transient=("password",))
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.membership", transient=("password",), risks=HARMLESS)
 def leave(server: str, user: str = "", password: str = "", keep_account: bool = False) -> OperationRow:
     """Leave the domain, and delete the computer account unless it is to be kept. The password is never stored."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.api.requests import ApiObject, Encoded
+from clussvc.api.support.risks import HARMLESS
 from clussvc.api.support.roles import Role
 from clussvc.model.programs.task_runs import TaskRun
 
@@ -43,6 +44,6 @@ def status(name: str | None = None) -> list[TaskRow]:
     """Return all scheduled tasks, the one with this name, or those of this group, with their next and recent runs."""
 
 
-@OBJECT.change(Role.OPERATOR)
+@OBJECT.change(Role.OPERATOR, risks=HARMLESS)
 def run(name: str) -> None:
     """Start a run of an online task now, in addition to the scheduled ones. ``status`` shows its result."""

@@ -50,7 +50,7 @@ export async function post(body, { signal, changes = false, repeat = !changes } 
       throw new Error(`This node does not answer${changes ? "; the change may have been made" : ""}.`);
     });
     if (status !== 401) {
-      if ("error" in answer) throw Object.assign(new Error(answer.error), { code: answer.code });
+      if ("error" in answer) throw Object.assign(new Error(answer.error), { code: answer.code, risks: answer.risks });
       return answer.ok;
     }
     if (session()?.pass === token) {

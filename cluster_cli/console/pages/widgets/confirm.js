@@ -6,7 +6,7 @@ import { button, submitButton } from "./buttons.js";
 import { dialog, dialogButtons } from "./dialogs.js";
 import { field, form } from "./fields.js";
 import { impactOf, isRisky } from "./impact.js";
-import { alarm } from "./layout.js";
+import { alarm, notice } from "./layout.js";
 import { codeBlock } from "./text.js";
 import { toast } from "./toasts.js";
 
@@ -40,6 +40,7 @@ class Confirmation {
   command = h("div");
   turn = 0; // Counts previews, so that a late answer to an earlier one is ignored.
   timer = 0;
+  risks = []; // Those on display. Confirming accepts these, and no others.
 
   constructor(title, commands, options) {
     Object.assign(this, { title, commands, options });
@@ -95,6 +96,7 @@ class Confirmation {
       return this.showError(reply);
     }
     if (!keepProblem) fill(this.problem);
+    this.risks = reply.risks;
     this.yes.className = this.options.danger || isRisky(reply) ? "danger" : "primary";
     patch(this.impact, impactOf(reply));
     patch(this.command, h("div.caption", "Equivalent command"), codeBlock(reply.command));
@@ -106,6 +108,15 @@ class Confirmation {
     fill(this.problem, alarm(error.message), button("Check again", () => this.preview(), { icon: "restart" }));
   }
 
+  // The service has found risks that the preview could not know, or that have arisen since.
+  showFurtherRisks(risks) {
+    this.risks = [...this.risks, ...risks];
+    this.problem.append(...risks.map((risk) => notice("warn", risk.text)));
+    this.problem.append(alarm("Nothing was changed yet. Confirm again to accept this."));
+    this.yes.className = "danger";
+    this.yes.disabled = false;
+  }
+
   async apply() {
     const { typed, done, then } = this.options;
     if (typed && this.proof.value !== typed) {
@@ -115,10 +126,12 @@ class Confirmation {
     this.turn++;
     clearTimeout(this.timer);
     this.setBusy(true);
-    const reply = await post(this.request(), { changes: true }).catch((error) => error);
+    const accept = this.risks.map((risk) => risk.id);
+    const reply = await post({ ...this.request(), accept }, { changes: true }).catch((error) => error);
     this.setBusy(false);
     if (reply instanceof Error) {
       if (!this.open.open) return toast(`${this.title}: failed`, { tone: "bad", notes: [reply.message] });
+      if (reply.risks?.length) return this.showFurtherRisks(reply.risks);
       this.showError(reply);
       if (reply.code === "session-ended") this.preview({ keepProblem: true });
       return;

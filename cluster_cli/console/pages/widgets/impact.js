@@ -78,12 +78,14 @@ export function setting(change) {
 }
 
 // Whether the change would interrupt a service or lose something.
-export const isRisky = ({ data, risks }) => Boolean(data?.impact?.risky) || risks.length > 0;
+export const isRisky = ({ risks }) => risks.length > 0;
 
 // Shows the reply to the preview of a command.
 export function impactOf({ data, text, notes, risks }) {
-  const others = notes.filter((note) => !risks.includes(note));
-  const remarks = [risks.map((risk) => notice("warn", risk)), others.map((note) => notice("info", note))];
+  const warned = (data?.changed && data.impact?.warnings) || [];
+  const own = risks.map((risk) => risk.text).filter((text) => !warned.some((warning) => warning.text === text));
+  const others = notes.filter((note) => !own.includes(note));
+  const remarks = [own.map((risk) => notice("warn", risk)), others.map((note) => notice("info", note))];
   if (!Array.isArray(data?.values)) return [text && h("p.lines", text), remarks];
   if (!data.changed) return [notice("idle", "Nothing would change."), remarks];
   const { stops = [], starts = [], moves = [], warnings = [], quorum_lost } = data.impact ?? {};

@@ -27,12 +27,8 @@ def is_node():
 
 
 def risks(preview):
-    """Return the reasons why the result of a dry run needs ``force``."""
-    if "impact" in preview:
-        return [each["text"] for each in preview["impact"]["warnings"] if each["risky"]]
-    # Release 0.2.0 predicts only whether quorum holds.
-    prediction = preview.get("what_if") or {"holds": True}
-    return [] if prediction["holds"] else [prediction["quorum"]]
+    """Return the risks that the service has found in a dry run."""
+    return [each["text"] for each in preview["impact"]["warnings"] if each["risky"]]
 
 
 class ClusterModule(AnsibleModule):

@@ -130,12 +130,11 @@ def test_a_shutdown_speaks_of_no_remaining_nodes_and_advises_the_same_syntax(web
     assert web("stop --all --force").output.endswith("run on any node: cluster start --all\n")
 
 
-def test_a_shutdown_names_the_running_operations(web, access, monkeypatch):
-    monkeypatch.setattr(whole_cluster, "_still_answers", lambda session: (WaitState.DONE, ""))
+def test_a_shutdown_names_the_running_operations(web, access):
     access.runs_operations = False
     web("node restart NODE2 --no-wait")
 
-    for line in ("stop --all", "stop --all --dry-run", "stop --all --force"):
+    for line in ("stop --all", "stop --all --dry-run"):
         assert "Operation 1 (restart of the service on node 'NODE2') is running" in web(line).output
 
 

@@ -82,7 +82,6 @@ def slot_drop(session: Session, group: str, name: str) -> Screen:
     if name not in names:
         remedy = "Drop other slots on the primary, with pg_drop_replication_slot()."
         raise failure(f"{database.group} has no permanent physical slot {name!r}. {remedy}", "bad-argument")
-    session.require_force(f"The WAL that the consumer of {name} has not received would no longer be kept for it.")
     database.set({"PhysicalSlots": [each for each in names if each != name] or None})
     text = f"The slot {name} is dropped as soon as it is not in use."
     return preview.what_if(session) if session.whatif else Screen(text=printable(text), data={"name": name})
@@ -96,8 +95,6 @@ def slot_sync(session: Session, group: str, state: str) -> Screen:
     database = Database(session, group)
     values = database.properties()
     if state == "off":
-        if values.get("LogicalSlots"):
-            session.require_force("The next failover or switchover would lose the logical slots.")
         database.set({"LogicalSlots": 0})
         text = "Logical slots no longer follow the primary."
     else:

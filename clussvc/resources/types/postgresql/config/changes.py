@@ -8,6 +8,7 @@ from typing import Final
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.durability import node_entries
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.risks import RiskKind
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.hooks.results import HostServer, Verdict
 from clussvc.resource_manager.hooks.views import Change, ResourceView, Values
@@ -46,9 +47,22 @@ def property_verdicts(change: Change, info: TypeDeclaration) -> Iterator[Verdict
 def replica_verdicts(change: Change) -> Iterator[Verdict]:
     """Judge Access, point out risky values, and describe a change of Settings that a reload may not apply."""
     yield from access_verdicts(change, hba_openings)
+    yield from _slot_risks(change)
     yield from map(Verdict.note, _risk_notes(change))
     if "Settings" in change.changed and not change.needs_restart and Remark.RELOADS not in change.remarks:
         yield from map(Verdict.effect, _restart_notes(change.new, change.remarks))
+
+
+def _slot_risks(change: Change) -> Iterator[Verdict]:
+    if change.old is None:
+        return
+    for slot in change.old.items("PhysicalSlots"):
+        if slot not in change.new.items("PhysicalSlots"):
+            text = f"The WAL that the consumer of {slot} has not received would no longer be kept for it."
+            yield Verdict.risk("", text, RiskKind.LOSES_DATA, code="slot-dropped")
+    if change.old.values.get("LogicalSlots") and not change.new.values.get("LogicalSlots"):
+        text = "The next failover or switchover would lose the logical slots."
+        yield Verdict.risk("", text, RiskKind.WEAKENS_PROTECTION, code="slots-not-synchronized")
 
 
 def _risk_notes(change: Change) -> Iterator[str]:

@@ -41,7 +41,7 @@ def hba_openings(old: Values, new: Values) -> Iterator[Verdict]:
         yield lifted_restriction("Access", reason, adds_entries=False)
     elif old and after and not before and not any("reject" in rule for rule in after):
         reason = f"clients that match no rule are left to {_FALLBACK}"
-        yield opening("Access", f"{reason}; to keep them out, end the list with a reject rule", refused=False)
+        yield Verdict.doubt("Access", f"{reason}; to keep them out, end the list with a reject rule")
 
 
 def _rules(values: Values) -> list[list[str]]:

@@ -1,12 +1,9 @@
-"""Changes of an NFS share that widen access, and those among them that would admit clients that they do not name."""
+"""Changes of an NFS share that would admit clients that they do not name."""
 
 from __future__ import annotations
 
 import ipaddress
-import posixpath
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from pathlib import PurePosixPath
 
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resources.sdk.change_checks import lifted_restriction, opening
@@ -22,7 +19,6 @@ from clussvc.resources.types.shares.nfs.access import (
     from_exports,
 )
 from clussvc.resources.types.shares.nfs.common import access_of, items
-from clussvc.resources.types.shares.nfs.exports import ExportedDirectory, exports_of
 from clussvc.resources.types.shares.nfs.properties import shares
 
 _Lists = dict[str, tuple[str, Sequence[Rule]]]
@@ -66,62 +62,12 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Verdict]:
             )
 
 
-def nfs_widenings(type_name: str, old: Values, new: Values) -> Iterator[str]:
-    """Yield a sentence for each right that clients gain. A new export is compared with the default options."""
-    before = exports_of(type_name, old)
-    for export in exports_of(type_name, new):
-        former = _former_export(export, before)
-        if former is not None and not _is_inside(export.path, former.path):
-            yield f"The clients of /{export.name} get access to the directory {export.path}."
-        earlier = former.rules if former else [*map(_with_default_options, export.rules)]
-        changes = [(rule, _rights_of(rule, earlier), _rights_of(rule, export.rules)) for rule in export.rules]
-        changes += [(lifted, lifted.rights, wider.rights) for lifted, wider in _lifted(earlier, export.rules)]
-        for rule, had, gets in changes:
-            who = "Every client" if rule.kind is Kind.EVERYONE else rule.client.removesuffix("/32")
-            yield from (f"{who} {gain}." for gain in _gains(had, gets, f"/{export.name}"))
-
-
-def _former_export(export: ExportedDirectory, before: Sequence[ExportedDirectory]) -> ExportedDirectory | None:
-    """Return the export with the same name, or else the nearest one that has served its directory."""
-    named = [former for former in before if former.name == export.name]
-    outer = [former for former in before if _is_inside(export.path, former.path)]
-    return max(named or outer, key=lambda former: len(former.path), default=None)
-
-
-def _is_inside(path: str, outer: str) -> bool:
-    return posixpath.isabs(path) == posixpath.isabs(outer) and PurePosixPath(path).is_relative_to(outer)
-
-
-def _with_default_options(rule: Rule) -> Rule:
-    return replace(rule, rights=Rights(level=rule.rights.level))
-
-
-def _rights_of(clients: Rule, rules: Sequence[Rule]) -> Rights:
-    """Return the rights of the first rule that is certain to match all clients of another."""
-    for rule in rules:
-        is_certain = rule.kind is Kind.EVERYONE or {rule.kind, clients.kind} <= _NUMERIC
-        if rule.client == clients.client or (is_certain and _may_include(rule, clients)):
-            return rule.rights
-    return Rights(level=Level.DENIED)
-
-
-def _gains(had: Rights, gets: Rights, share: str) -> Iterator[str]:
+def _allows_more(had: Rights, gets: Rights) -> bool:
     if gets.level is Level.DENIED:
-        return
-    if had.level is Level.DENIED:
-        yield f"can {'write to' if gets.level is Level.WRITE else 'read'} {share}, and had no access"
-        had = Rights(level=gets.level)
-    if gets.level > had.level:
-        yield f"can write to {share}, and could only read"
-    if _acts_as_root(gets) and not _acts_as_root(had):
-        yield f"can act as root on {share}"
-    elif gets.squash > had.squash and not _acts_as_root(had):
-        yield f"can act as any user but root on {share}"
-    if had.reserved_port and not gets.reserved_port:
-        yield f"can use {share} from an unreserved port, so each of its users can pose as any other"
-    weakest = max(gets.flavors, key=FLAVORS.index)
-    if FLAVORS.index(weakest) > max(map(FLAVORS.index, had.flavors)):
-        yield f"can use {share} with the weaker security flavor {weakest}"
+        return False
+    is_less_squashed = not _acts_as_root(had) and (_acts_as_root(gets) or gets.squash > had.squash)
+    has_weaker_flavor = max(map(FLAVORS.index, gets.flavors)) > max(map(FLAVORS.index, had.flavors))
+    return gets.level > had.level or is_less_squashed or has_weaker_flavor or had.reserved_port > gets.reserved_port
 
 
 def _acts_as_root(rights: Rights) -> bool:
@@ -154,7 +100,7 @@ def _lifted(before: Sequence[Rule], after: Sequence[Rule]) -> Iterator[tuple[Rul
             if other.client == rule.client:
                 break
             had, gets = rule.rights, other.rights
-            if any(_gains(had, gets, "")) and other not in before[:index] and _may_include(other, rule):
+            if _allows_more(had, gets) and other not in before[:index] and _may_include(other, rule):
                 yield rule, other
                 break
 

@@ -1,11 +1,9 @@
-"""Changes of an SMB share or server that widen access, and those among them that admit anyone they do not name."""
+"""Changes of an SMB share or server that would admit users or hosts that they do not name."""
 
 from __future__ import annotations
 
-import posixpath
 import re
 from collections.abc import Iterator, Mapping
-from pathlib import PurePosixPath
 from typing import Final
 
 from clussvc.model.security.access_lists import NOBODY, mistyped_network
@@ -48,71 +46,6 @@ def smb_openings(old: Values, new: Values) -> Iterator[Verdict]:
         else:
             remedy = f"keep the restriction, or lift it with an empty '{parameter} =' in Settings"
             yield opening(name, f"{freed} would no longer be {limit}; {remedy}")
-
-
-def smb_widenings(old: Values, new: Values) -> Iterator[str]:
-    """Yield a sentence for each right that users or hosts gain. Raises ValueError for an invalid list."""
-    before, after = _effective_lines(old), _effective_lines(new)
-    if new.get("Guest") and not old.get("Guest"):
-        yield "Guests get access without an account."
-    if old.get("WindowsAcls") and not new.get("WindowsAcls"):
-        yield "The Windows ACLs of the files no longer apply."
-    if old.get("Path") and new.get("Path"):
-        former, path = (posixpath.normpath(str(values["Path"])) for values in (old, new))
-        if posixpath.isabs(path) != posixpath.isabs(former) or not PurePosixPath(path).is_relative_to(former):
-            yield f"The users of the share get access to the directory {path}."
-    yield from _user_widenings(before, after)
-    yield from _host_widenings(before, after)
-
-
-def _user_widenings(before: _Lines, after: _Lines) -> Iterator[str]:
-    was_admitted, admitted = _names(before, "valid users"), _names(after, "valid users")
-    if was_admitted and not admitted:
-        yield "Every user gets access."
-    elif was_admitted and (added := _listed(admitted - was_admitted - _names(after, "invalid users"))):
-        yield f"These users get access: {added}."
-    if freed := _listed(_freed_users(before, after, "invalid users") | _granted_again(before, after)):
-        yield f"These users are no longer denied: {freed}."
-    could_write = _writers(before)
-    can_write = _writers(after)
-    if could_write is not None and can_write is None:
-        yield "Every user can write."
-    writers = _freed_users(before, after, "read list")
-    if can_write is not None:
-        writers |= can_write & _names(before, "read list") & _names(after, "write list") - _names(before, "write list")
-        writers |= set() if could_write is None else can_write - could_write
-    if writers:
-        yield f"These users can write: {_listed(writers)}."
-    if administrators := _listed(_names(after, "admin users") - _names(before, "admin users")):
-        yield f"These users act as root: {administrators}."
-    for parameter in ("force user", "force group"):
-        if account := _listed(_names(after, parameter) - _names(before, parameter)):
-            yield f"Every user gets the rights of {account}."
-
-
-def _granted_again(before: _Lines, after: _Lines) -> set[str]:
-    """Return who was denied and is now named in a grant."""
-    freed = _names(before, "invalid users") - _names(after, "invalid users")
-    return freed & (_names(after, "valid users") | _names(after, "write list"))
-
-
-def _writers(lines: _Lines) -> set[str] | None:
-    """Return who can write; None for everyone."""
-    if is_read_only(lines):
-        return _names(lines, "write list") - _names(lines, "invalid users")
-    return _names(lines, "valid users") or None
-
-
-def _host_widenings(before: _Lines, after: _Lines) -> Iterator[str]:
-    if _admits_unlisted(after) and not _admits_unlisted(before):
-        yield "Hosts that no list names can connect."
-        return
-    allowed = _names(after, "hosts allow")
-    hosts = _excluded(before) - _excluded(after) - _ALL_HOSTS
-    if not _admits_unlisted(before):
-        hosts |= allowed - _names(before, "hosts allow")
-    if hosts and (allowed or _admits_unlisted(after)):
-        yield f"These hosts can connect: {_listed(hosts)}."
 
 
 def _effective_lines(values: Values) -> dict[str, str]:

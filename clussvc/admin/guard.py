@@ -1,0 +1,111 @@
+"""The guard: finds the risks of a change, both for its preview and for the refusal of the change itself.
+
+Risks have three sources. Handlers and resource types name those of a single request. Rules compare the properties
+before and after. A simulation shows what would stop, move or be lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from clussvc.admin.checks.type_values import with_changed_values
+from clussvc.admin.impact import consequences
+from clussvc.global_update import updates
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import Batch, Proposal, Update, flattened
+from clussvc.groups.impact.indirect_stops import may_stop_groups
+from clussvc.groups.impact.values import Impact, with_risks
+from clussvc.groups.reporting.what_if import WhatIf
+from clussvc.linux.syscalls import wall_ms
+from clussvc.model.config import Config, Node
+from clussvc.model.ids import RequestId
+from clussvc.model.reports import Report
+from clussvc.model.risks import Risk
+from clussvc.nlb.farm_state import farms
+from clussvc.ports import ClusterAccess
+from clussvc.replication.rules.risks import replication_risks
+
+_STOPPING_PROPERTIES: Final = frozenset({"enabled", "persistentstate", "nodeconditions", "maxinstances", "nodeweight"})
+"""The common properties that can stop a group by themselves. Dependencies and capacity do so through the planner."""
+_ADDITIONS: Final = (
+    updates.CreateGroup,
+    updates.CreateResource,
+    updates.OnlineGroup,
+    updates.OnlineResource,
+    updates.AddPossibleOwner,
+    updates.SetPreferredOwners,
+    updates.Rename,
+    updates.ClearFailures,
+    updates.SetMaintenanceMode,
+)
+_PROPERTY_CHANGES: Final = (updates.SetGroupProperties, updates.SetResourceProperties, updates.SetNodeProperties)
+
+
+def assess_change(
+    access: ClusterAccess,
+    before: Config,
+    parts: Sequence[Update],
+    named: Sequence[Risk],
+    *,
+    of_document: bool = False,
+    drained: Sequence[Node] = (),
+) -> tuple[WhatIf, Impact]:
+    """Return the simulation and the impact of valid updates, with all their risks. Handlers have found ``named``."""
+    what_if, impact = consequences(access, before, parts, of_document=of_document, drained=drained)
+    if impact.risky:
+        # What would happen without the change, such as the end of a failover, is none of its risks.
+        anyway = consequences(access, before, (), of_document=of_document)[1].warnings
+        warnings = (replace(caution, risky=False) if caution in anyway else caution for caution in impact.warnings)
+        impact = replace(impact, warnings=tuple(warnings))
+    return what_if, with_risks(impact, [*named, *property_risks(before, Batch(updates=tuple(parts)))])
+
+
+def risks_of(
+    access: ClusterAccess, update: Update, named: Sequence[Risk], *, may_stop: bool, of_document: bool
+) -> Sequence[Risk]:
+    """Return the same risks as :func:`assess_change`, but simulate only an update that can stop something.
+
+    ``may_stop`` is what its request has declared.
+    """
+    config = access.config()
+    if _needs_simulation(config, update, may_stop=may_stop) and refusal_by_log(access, update) is None:
+        return assess_change(access, config, [*flattened(update)], named, of_document=of_document)[1].risks
+    return [*named, *property_risks(config, update)]
+
+
+def property_risks(config: Config, update: Update) -> list[Risk]:
+    """Return the risks of the private properties that an update changes, apart from those that types name."""
+    parts = [part for part in flattened(update) if isinstance(part, updates.SetResourceProperties) and part.private]
+    if not parts:
+        return []
+    return [*replication_risks(config, with_changed_values(config, Batch(updates=tuple(parts))))]
+
+
+def _needs_simulation(config: Config, update: Update, *, may_stop: bool) -> bool:
+    if may_stop and not all(_stops_nothing_itself(config, part) for part in flattened(update)):
+        return True
+    return may_stop_groups(config, update, wall_ms())
+
+
+def _stops_nothing_itself(config: Config, update: Update) -> bool:
+    if not isinstance(update, _PROPERTY_CHANGES):
+        return isinstance(update, _ADDITIONS)
+    if isinstance(update, updates.SetResourceProperties) and _is_farm(config, update):
+        return False
+    return _STOPPING_PROPERTIES.isdisjoint(map(str.casefold, update.common))
+
+
+def _is_farm(config: Config, update: updates.SetResourceProperties) -> bool:
+    """Return whether the update is for a load-balanced cluster, whose hosts and rules are private properties."""
+    resource = config.resources.get(update.resource)
+    if resource is None or not (resource.instance_of or config.groups[resource.group].parallel):
+        return False
+    return any(farm.resource.id in (resource.id, resource.instance_of) for farm in farms(config))
+
+
+def refusal_by_log(access: ClusterAccess, update: Update) -> Report | None:
+    """Return why the log would refuse the update, which tells the caller more than a risk."""
+    proposal = Proposal(request=RequestId("assessed"), proposer=access.node_id(), at_ms=wall_ms(), update=update)
+    return apply(replace(access.config(), recent={}), proposal).refusal

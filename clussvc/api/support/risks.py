@@ -1,0 +1,18 @@
+"""The sets of risks that requests declare."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.model.risks import RiskKind
+
+Risks = tuple[RiskKind, ...]
+
+HARMLESS: Final[Risks] = ()
+ANY_RISK: Final[Risks] = tuple(RiskKind)
+OUTAGE: Final[Risks] = (RiskKind.STOPS_SERVICE, RiskKind.LOSES_DATA)
+"""Of a request that can stop or move a group. The service simulates it first."""
+NODE_OUTAGE: Final[Risks] = (*OUTAGE, RiskKind.LOSES_QUORUM)
+DATA_LOSS: Final[Risks] = (RiskKind.LOSES_DATA,)
+LESS_PROTECTION: Final[Risks] = (RiskKind.WEAKENS_PROTECTION,)
+WITNESS_RISKS: Final[Risks] = (RiskKind.WEAKENS_PROTECTION, RiskKind.LOSES_QUORUM)
