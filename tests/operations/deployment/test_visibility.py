@@ -344,6 +344,22 @@ def test_a_preview_does_not_name_the_dependents(world):
     assert world.ci(preview)["details"] == world.send(preview)["details"]
 
 
+def test_a_risk_shows_no_other_group_and_can_still_be_accepted(world, monkeypatch):
+    text = f"{OTHER} would stop, and with it {marker(OTHER, 'value', 'description')}: {quoting(OTHER, 'risk')}."
+    monkeypatch.setattr("clussvc.deployment.operations.plan._risks", lambda *_: [text])
+    start = api.deployment.apply(document(OWN, line="/v2"))
+
+    refusal = world.answer(TOKEN, start)["report"]
+    preview = world.answer(TOKEN, api.operation.preview(start))["ok"]
+    (risk,) = refusal["fields"]["risks"]
+
+    assert text in world.answer(Role.ADMINISTRATOR, start)["report"]["message"]
+    assert refusal["code"] == "needs-force"
+    assert "zz_other" not in json.dumps([refusal, preview])
+    assert preview["risk_details"] == [risk]
+    world.deploy(start._replace(kwargs={"accept": [risk["id"]]}))
+
+
 def test_a_token_does_not_inherit_the_events_of_a_name(world):
     name = resource_of(OTHER)
     world.send(api.resource.set_properties(name, [assigned("Description", "zz_other_value_former")], []))
