@@ -81,6 +81,33 @@ def test_a_new_secret_variable_does_not_replace_that_of_someone_else(console, pa
     assert ("KEY=mine",) == stored(console)["SecretEnvironment"]
 
 
+def test_one_secret_file_is_replaced(console, page):
+    store(console, **{"SecretConfigFiles./etc/a.key": "old\n", "SecretConfigFiles./etc/b.key": "other\n"})
+    other = stored(console)["SecretConfigFiles"][1]
+    edit_program(page)
+    page.get_by_label("/etc/a.key", exact=True).fill("line one\nline two\n")
+    press(page, "Review")
+    expect_text(page, "SecretConfigFiles./etc/a.key=***", "dialog")
+    expect(page.locator("dialog").last).not_to_contain_text("line one")
+    confirm(page)
+
+    changed, kept = stored(console)["SecretConfigFiles"]
+    assert ("line one\nline two\n", other) == (changed.partition("\n")[2], kept)
+
+
+def test_a_node_attribute_is_taken_literally_and_a_concurrent_change_is_noticed(console, page):
+    page.evaluate("location.hash = '#node=NODE1'")
+    press(page, "Edit attributes")
+    page.get_by_label("Name", exact=True).fill("rack")
+    page.get_by_label("Value", exact=True).fill('a=b,"c"')
+    console.change_many([api.node.set_attributes("NODE1", {"rack": "theirs"})])
+    press(page, "Review")
+    expect_text(page, "Someone else changed Attributes/rack of NODE1", "dialog [role=alert]")
+    save(page)
+
+    assert 'a=b,"c"' == console.access.config().node_named("NODE1").attributes["rack"]
+
+
 def test_a_deployment_edits_one_secret_variable_and_resets_an_emptied_field(console, page):
     console.command("group", "APP", "/offline")
     store(console, SecretEnvironment=SECRETS, StopTimeout="7")
