@@ -21,6 +21,7 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
@@ -44,6 +45,7 @@ CLIENTS: Final = 16
 class _State:
     """State machine that stores nothing, so that only the log is measured."""
 
+    encrypts = True
     retired = False
 
     highest_node = 2
@@ -144,6 +146,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
             quorum=quorum,
             timing=disk_timing(LAN),
             open_device=lambda: open_device(place, initiator=initiator_name(file), timeout_ms=5_000),
+            cipher=KeyRingCipher([b"secret"]),
             state_machine=_State(),
             index=0,
             send=lambda node, frame: None,

@@ -123,6 +123,7 @@ PATHS = (
     ("postgresql-*.figures", "one for each port", "it is overwritten"),
     ("preparations", "RELEASES_KEPT for each resource", "the oldest goes; the sweeper"),
     ("config-files", "one for each name of a resource; DELETED_KEPT of deleted ones", "the sweeper"),
+    ("released-disks", "one for each former quorum disk", "it is erased, or after ATTEMPTS_MAX"),
     ("commands", "RECORDS_KEPT, and those younger than OUTPUT_KEPT_S", "the next command drops the oldest"),
     ("database-jobs", "those younger than KEPT_S", "the next job drops the others"),
     ("patch *.json", "RUNS_KEPT and the present one, LOG_BYTES_MAX for each job", "the oldest run goes"),

@@ -4,7 +4,7 @@ Files::
 
     ca.pem, ca.key      the signing authority
     node.pem, node.key  this node's certificate followed by the links, and its key, which never leaves the node
-    heartbeat.key       the secret for cluster and NLB heartbeats, and for encrypted checkpoints
+    heartbeat.key       the secret for cluster and NLB heartbeats, encrypted checkpoints and the quorum disk
     next.json           after step 1 (trust): the next authority and secret
     other.pem, .key     after steps 1 and 2: the authority and secret that are accepted but not used
     former.pem          earlier authorities; administrator certificates recorded in the log outlive them
@@ -76,6 +76,13 @@ class KeyRing:
         """The cluster's original secret, for derived values that must never change."""
         return self.files["former.key"][:SECRET_BYTES] or self.files["heartbeat.key"]
 
+    @property
+    def known_secrets(self) -> list[bytes]:
+        """The secret in use, followed by all others that may have encrypted something."""
+        others = self.files["other.key"] + self.files["former.key"]
+        starts = range(0, len(others), SECRET_BYTES)
+        return [self.files["heartbeat.key"], *(others[start : start + SECRET_BYTES] for start in starts)]
+
     def next_keys(self) -> str:
         """Generate new keys for :meth:`trusting`."""
         pair, link = self.authority.successor()
@@ -127,6 +134,4 @@ def member_contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
 def all_secrets(in_use: Path) -> list[bytes]:
     """Return the secret in ``in_use``, followed by all others that may have encrypted something. Raises OSError."""
     with locked_directory(in_use.parent):
-        first, files = in_use.read_bytes(), KeyRing.read(in_use.parent, "").files
-    others = files["other.key"] + files["former.key"]
-    return [first, *(others[at : at + SECRET_BYTES] for at in range(0, len(others), SECRET_BYTES))]
+        return [in_use.read_bytes(), *KeyRing.read(in_use.parent, "").known_secrets[1:]]

@@ -15,11 +15,14 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.ports import QuorumDevice
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.inspection import DiskContents, inspect_disk
 from clussvc.quorum.disk.layout import decode_superblock
 
 
-def diagnose_disk(open_disk: Callable[[], QuorumDevice], quorum: Quorum, cluster_id: str, config: Config | None) -> str:
+def diagnose_disk(
+    open_disk: Callable[[], QuorumDevice], quorum: Quorum, cluster_id: str, config: Config | None, cipher: DiskCipher
+) -> str:
     """Describe the log on the quorum disk. This writes nothing and touches no reservation, so it cannot disturb the
     owner.
     """
@@ -29,7 +32,7 @@ def diagnose_disk(open_disk: Callable[[], QuorumDevice], quorum: Quorum, cluster
             check_identity(device, quorum, cluster_id)
             block = decode_superblock(device.read(0, 1))
             assert block is not None, "its identity was right"
-            return _describe(inspect_disk(device.read, block), config)
+            return _describe(inspect_disk(device.read, block, cipher), config)
         finally:
             device.close()
     except ClusterError as error:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import struct
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
@@ -86,6 +86,8 @@ class LogManager:
         self._connected: set[int] = set()
         self._reader = StateAssembler()
         self._answered_s: dict[int, float] = {}
+        self._generations: dict[int, int] = {}
+        """The generation that each node has announced last."""
         self._contest: SeekQuorumDisk | None = None
         self._timing: Timing | None = None
         self._unsent_notices: dict[NodeId, SendQuorumChange] = {}
@@ -236,6 +238,7 @@ class LogManager:
     def _receive_message(self, sender: int, message: GenerationNotice | StateChunk) -> None:
         own = self._quorum.generation
         if isinstance(message, GenerationNotice):
+            self._generations[sender] = message.generation
             if message.generation != own:
                 self._handle_other_generation(sender, message.generation)
             return
@@ -376,6 +379,12 @@ class LogManager:
             done(Outcome(kind=OutcomeKind.REFUSED, detail=OPENING))
         else:
             engine.change_members(action, done)
+
+    def common_quorum(self, peers: Iterable[int]) -> Quorum | None:
+        """Return the quorum of this node's open log, if all these nodes have announced that they use it too."""
+        with self._lock:
+            is_common = all(self._generations.get(peer) == self._quorum.generation for peer in peers)
+            return self._quorum if is_common and self._engine is not None else None
 
     @property
     def quorum(self) -> Quorum:

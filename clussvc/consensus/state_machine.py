@@ -16,6 +16,7 @@ from clussvc.global_update.apply.replicas.outdated_history import await_position
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
 from clussvc.quorum.non_voters import non_voters
 
 _INDEX = struct.Struct("<Q")
@@ -53,6 +54,11 @@ class ReplicatedState:
     def retired(self) -> bool:
         """Whether the configuration names a quorum of a later generation."""
         return self._config is not None and self._config.quorum.generation > self._generation
+
+    @property
+    def encrypts(self) -> bool:
+        """Whether every node can read an encrypted log. That includes a cluster that is yet to be created."""
+        return self._config is None or self._config.level >= ENCRYPTION_LEVEL
 
     @property
     def readmitted(self) -> bool:

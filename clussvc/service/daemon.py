@@ -28,6 +28,7 @@ from clussvc.comms.request import fetch_authorities
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.comms.wire import FrameKind
 from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.engines import LogEngine
 from clussvc.consensus.log_manager import LogFactory, LogManager
 from clussvc.consensus.raft.protocol.link import CommittedEntryLost
@@ -129,6 +130,7 @@ from clussvc.service.workers.address_announcer import AddressAnnouncer, handle_a
 from clussvc.service.workers.audit import AuditTrail
 from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.data_dir_watch import DataDirWatch
+from clussvc.service.workers.disk_eraser import DiskEraser
 from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
 from clussvc.service.workers.gap_filler import GAP_TOPIC, GapFiller
@@ -483,11 +485,15 @@ class ClusterService(Runtime):
     def _open_keys(self) -> None:
         ring = self._keys.read()
         self._balancers = NlbHostManager(self._backend, self._node_config.run, ring.first_secret, self._permits)
+        self._disk_cipher = KeyRingCipher(ring.known_secrets)
         self._keys_in_use: KeyRing | None = None
         self._use_keys(ring)
 
     def _open_logs(self, bootstrap: Bootstrap, stored: tuple[int, Config] | None, quorum: Quorum) -> None:
+        self._disk_eraser = DiskEraser(self._node_config, self._settled_quorum)
         context = LogContext(
+            cipher=self._disk_cipher,
+            left=self._disk_eraser.remember,
             notify=self._inbox.put,
             send=lambda generation, kind, node, frame: self._logs.send_frame(generation, kind, node, frame),
             timing=lambda: self._timing,
@@ -514,6 +520,11 @@ class ClusterService(Runtime):
             notify=self._inbox.put,
             die=self.die,
         )
+
+    def _settled_quorum(self) -> Quorum | None:
+        if self._view.phase is not NodePhase.MEMBER:
+            return None
+        return self._logs.common_quorum(node for node in self.config().nodes if node != self._node_config.node_id)
 
     def _begin_log(self, action: SwitchLog) -> LogEngine:
         """Open the log of a new quorum generation. Runs in its own thread."""
@@ -690,6 +701,7 @@ class ClusterService(Runtime):
         self._readiness.start()
         self._preparer.start()
         self._sweeper.start()
+        self._disk_eraser.start()
         self._second_copies.start(self._core.config)
         self._announcer.start()
         self._permits.start()
@@ -750,6 +762,7 @@ class ClusterService(Runtime):
         self._readiness.stop()
         self._preparer.stop()
         self._sweeper.stop()
+        self._disk_eraser.stop()
         self._second_copies.stop()
         self._inspector.close()
         self._background_inspector.close()
@@ -1065,6 +1078,7 @@ class ClusterService(Runtime):
             self._streams.reconnect_all()
         self._issuer.authority = self._certificates.authority = ring.authority
         self._balancers.use_secrets(secret, other)
+        self._disk_cipher.use_secrets(ring.known_secrets)
         self._keys_in_use = ring
 
     def _warn_of_certificate(self, problem: str) -> None:

@@ -31,6 +31,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing, base_timing, disk_timing
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.service.start_flags import StartFlags
 from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_bootstrap
 from clussvc.setup.node_config import NodeConfig
@@ -52,6 +53,9 @@ class LogContext:
     """Sends a frame; the arguments are the log generation, the frame kind, the node and the frame."""
     timing: Callable[[], Timing]
     failed: Callable[[Exception], None]
+    cipher: DiskCipher
+    left: Callable[[Quorum], None]
+    """Receives the former quorum, before this node records that it uses the next one."""
     slow_sync_ms: Callable[[], int] = lambda: 0
     """Returns the health probe's sync time, or 0 if the disk is not slow."""
 
@@ -164,6 +168,7 @@ class LogStorage:
             members, initialized = store_initial_snapshot(directory, DiskStorage(), snapshot, node_id=file.node_id)
             engine = self._open_raft(quorum, members, first_boot=True, joining=not initialized, initialized=initialized)
         with self._bootstrap_lock:
+            self._context.left(self._bootstrap.quorum)
             self._save_bootstrap(replace(self._bootstrap, quorum=quorum, log_made=True))
         return engine
 
@@ -182,7 +187,7 @@ class LogStorage:
         index, config = stored or (0, None)
         diagnosis = ""
         if self._flags.noquorumlogging and quorum.on_disk:
-            diagnosis = diagnose_disk(opener(file, quorum), quorum, file.cluster_id, config)
+            diagnosis = diagnose_disk(opener(file, quorum), quorum, file.cluster_id, config, self._context.cipher)
         elif self._flags.noquorumlogging:
             diagnosis = diagnose_journal(file.log_directory(quorum.generation), file.cluster_id, file.node_id)
         return NoEngine(index, self._flags.observer_flag, diagnosis)
@@ -251,6 +256,7 @@ class LogStorage:
             quorum=quorum,
             timing=disk_timing(base_timing(timing.profile), quorum.hold_ms),
             open_device=opener(file, quorum),
+            cipher=context.cipher,
             state_machine=ReplicatedState(context.notify, config, generation=generation),
             index=index,
             send=lambda node, frame: context.send(generation, FrameKind.DISK_LOG, node, frame),

@@ -13,6 +13,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from clussvc.consensus.disk.erasure import HANDOVER_MS
 from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
 from clussvc.global_update.updates import SetQuorum
 from clussvc.linux.storage.disk_names import DiskNames
@@ -267,13 +268,28 @@ def _prepare(
         check_free(location, facts, device, cluster_id=file.cluster_id, node=node, erase=wanted.erase, pause=pause)
         clear_registrations(device, file.cluster_id, node, erase=wanted.erase)
         quorum = replace(quorum, reservations=_can_reserve(device))
-        # Erase the old superblock first, so that a half-prepared disk is not a quorum disk.
-        device.write(0, bytes(SECTOR_BYTES))
+        residue = any(device.read(0, 1)) or any(device.read(FIRST_AREA_SECTOR, 1))
+        _remove_superblock(device, pause)
         device.write(FIRST_SLOT_SECTOR, bytes((FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR) * SECTOR_BYTES))
-        device.write(0, encode_superblock(block))
+        device.write(0, encode_superblock(replace(block, residue=residue)))
         return quorum
     finally:
         device.close()
+
+
+def _remove_superblock(device: QuorumDevice, pause: Callable[[float], None]) -> None:
+    """Make sure that a half-prepared disk is not a quorum disk, and that its former cluster has stopped erasing it."""
+    while True:
+        try:
+            former = decode_superblock(device.read(0, 1))
+        except ClusterError as error:
+            if error.code != "quorum-damaged":
+                raise
+            former = None
+        device.write(0, bytes(SECTOR_BYTES))
+        if former is None or not former.left:
+            return
+        pause(HANDOVER_MS / 1000)
 
 
 def _quorum_of(block: Superblock, wanted: QuorumRequest, location: str, device: QuorumDevice) -> Quorum:

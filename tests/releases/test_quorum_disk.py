@@ -32,3 +32,10 @@ def test_each_release_works_with_the_other_as_disk_owner(directory: Path) -> Non
 
         eventually(lambda: configurations_match(cluster), "both have the same configuration")
         assert "quorum.malformed" not in old.log.read_text()
+
+        disk = lab.directory / "quorum.disk"
+        assert b"OLD-OWNER" in disk.read_bytes()
+        replace_release(cluster, old, None)
+        cluster.wait_all_up()
+        eventually(lambda: new.cluster("upgrade", "finish", "--force").returncode == 0, "the level is raised")
+        eventually(lambda: b"-OWNER" not in disk.read_bytes(), "the clear text is overwritten")

@@ -27,6 +27,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import DiskTiming
 from clussvc.ports import Done, Outcome, OutcomeKind, QuorumDevice
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
     FORCE_QUORUM_HINT,
@@ -85,6 +86,7 @@ class DiskLogThread:
         quorum: Quorum,
         timing: DiskTiming,
         open_device: Callable[[], QuorumDevice],
+        cipher: DiskCipher,
         state_machine: DiskStateMachine,
         index: int,
         send: Callable[[int, bytes], None],
@@ -108,6 +110,7 @@ class DiskLogThread:
             boot=boot,
             key=reservation_key(cluster_id, node_id, boot) if quorum.reservations else 0,
             superblock=superblock_of(quorum, cluster_id),
+            cipher=cipher,
             timing=timing,
             state=state_machine,
             index=index,

@@ -67,11 +67,12 @@ def pair_for(slots: Slots) -> int:
     node's last claim, so an old or missing claim proves nothing. In that case the pairs are used in rotation.
     """
     log = log_of(slots)
-    claimed = {pair: 0 for pair in range(PAIRS) if log is None or pair != log.area // 2}
+    claimed = {free: 0 for free in range(PAIRS) if log is None or free != log.area // 2}
     newest, last = max(((slot.epoch, slot.pair) for slot in slots.values() if slot.epoch), default=(0, -1))
     for slot in slots.values():
-        if slot.pair in claimed and slot.epoch >= newest - 1:
-            claimed[slot.pair] = max(claimed[slot.pair], slot.epoch)
+        for pair in (slot.pair, slot.scrubbed_pair):
+            if pair is not None and pair in claimed and slot.epoch >= newest - 1:
+                claimed[pair] = max(claimed[pair], slot.epoch)
     return min(claimed, key=lambda pair: (claimed[pair], (pair - last - 1) % PAIRS))
 
 

@@ -10,7 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from clussvc.model.ids import NodeId
-from clussvc.quorum.disk import arbitration, layout
+from clussvc.quorum.disk import arbitration, encryption, layout
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.layout import (
     BATCH_SECTORS_MAX,
     FIRST_SLOT_SECTOR,
@@ -51,7 +52,7 @@ class DiskContents:
         return self.image_index + len(self.commands)
 
 
-def inspect_disk(read: ReadSectors, block: Superblock) -> DiskContents:
+def inspect_disk(read: ReadSectors, block: Superblock, cipher: DiskCipher) -> DiskContents:
     """Read the slots, the snapshot and the log. Exceptions from ``read`` propagate."""
     slots = layout.decode_slots(_read(read, FIRST_SLOT_SECTOR, SLOT_SECTORS), block.disk)
     owner, location = arbitration.owner_of(slots), arbitration.log_of(slots)
@@ -60,11 +61,12 @@ def inspect_disk(read: ReadSectors, block: Superblock) -> DiskContents:
             owner=owner.node if owner is not None else None, epoch=owner.epoch if owner is not None else 0
         )
     start = layout.area_start(block, location.area)
-    image = _read(read, start, location.log_start)[: location.image_bytes]
-    damage = ""
-    if layout.crc(image) != location.image_crc:
-        image, damage = b"", "the configuration snapshot is damaged (checksum mismatch)"
-    commands, found = _entries(read, start + location.log_start, block.area_sectors - location.log_start, location)
+    stored = _read(read, start, location.log_start)[: location.image_bytes]
+    try:
+        image, damage = encryption.read_snapshot(cipher, location, stored), ""
+    except LogDamaged as error:
+        image, damage = b"", str(error)
+    commands, found = _entries(read, block, location, cipher)
     return DiskContents(
         owner=owner.node,
         epoch=owner.epoch,
@@ -72,12 +74,16 @@ def inspect_disk(read: ReadSectors, block: Superblock) -> DiskContents:
         image=image,
         commands=tuple(commands),
         durable_index=location.tail_index,
-        damage="; ".join(filter(None, (damage, found))),
+        damage="; ".join(filter(None, dict.fromkeys((damage, found)))),
     )
 
 
-def _entries(read: ReadSectors, start: int, capacity: int, location: LogLocation) -> tuple[list[bytes], str]:
+def _entries(
+    read: ReadSectors, block: Superblock, location: LogLocation, cipher: DiskCipher
+) -> tuple[list[bytes], str]:
     """Return the entries up to the end of the log or the first damage, and a description of that damage."""
+    start = layout.area_start(block, location.area) + location.log_start
+    capacity = block.area_sectors - location.log_start
     commands: list[bytes] = []
     position, data = 0, b""
     while True:
@@ -90,7 +96,10 @@ def _entries(read: ReadSectors, start: int, capacity: int, location: LogLocation
             continue
         if batch is None or batch.first_index != location.image_index + len(commands) + 1:
             break
-        commands += batch.commands
+        try:
+            commands += encryption.read_commands(cipher, location, batch)
+        except LogDamaged as damage:
+            return commands, str(damage)
         position += batch.sectors
         data = data[batch.sectors * SECTOR_BYTES :]
     try:

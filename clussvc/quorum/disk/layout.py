@@ -22,6 +22,9 @@ nothing that is in use.
 write can only damage its own batch, which has not been acknowledged. Each sector names the disk id, the epoch, the
 area's generation and its own position, so stale data is never mistaken for a new entry.
 
+From format version 2 on, a location names a key (:mod:`clussvc.quorum.disk.encryption`). The fields of that version
+follow the others, so they are zero on a disk of version 1.
+
 Reading stops at the first sector that is not the expected one. That is the end of the log, unless the owner's slot
 records a longer log or a later batch follows. In those cases acknowledged entries are damaged, and no node may
 continue.
@@ -56,9 +59,10 @@ SNAPSHOT_BYTES_MAX = 256 * 1024 * 1024
 BATCH_BYTES_MAX = 1024 * 1024
 """Size limit for the entries of one batch, including their length fields. A single command is smaller."""
 
-_SUPERBLOCK = struct.Struct("<8sII36s64sQQQQQ")
+_SUPERBLOCK = struct.Struct("<8sII36s64sQQQQQ?")
 _SLOT = struct.Struct("<8sIHHQQQQQHQHHIQQ")
 _LOCATION = struct.Struct("<QIHQIQIQ")
+_VERSION_2 = struct.Struct("<Q?B")
 _SECTOR = struct.Struct("<4sIQQIIIIH")
 _ENTRY = struct.Struct("<I")
 _FIRST = struct.Struct("<Q")
@@ -70,6 +74,7 @@ the disk as foreign.
 _PAYLOAD = SECTOR_BYTES - _SECTOR.size
 
 BATCH_SECTORS_MAX = -(-(BATCH_BYTES_MAX + _FIRST.size) // _PAYLOAD)
+"""The last sector has room for what encryption adds."""
 
 
 class LogDamaged(Exception):
@@ -97,6 +102,8 @@ class Superblock:
     """Whether the cluster has switched to another quorum. Nodes that missed the switch can still read the log, and the
     disk may be reused.
     """
+    residue: bool = False
+    """Whether the areas had content when the disk was prepared."""
 
     @property
     def area_sectors(self) -> int:
@@ -123,6 +130,10 @@ class LogLocation:
     """A lower bound on the number of durable log sectors when this was written."""
     tail_index: int = 0
     """The index of the last entry in those sectors."""
+    key_id: int = 0
+    """The key with which the snapshot and the log are encrypted; 0 if they are not."""
+    residue: bool = False
+    """Whether the disk may also have earlier logs in clear or under another key."""
 
     @property
     def log_start(self) -> int:
@@ -158,6 +169,8 @@ class NodeSlot:
     key: int = 0
     """The node's persistent reservation key; 0 if it uses none."""
     log: LogLocation | None = None
+    scrubbed_pair: int | None = None
+    """A further pair that the node writes as owner; see :mod:`clussvc.quorum.disk.scrubber`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -200,6 +213,7 @@ def encode_superblock(block: Superblock) -> bytes:
         block.prepared_ms,
         block.base_index,
         block.generation,
+        block.residue,
     )
     return _with_checksum(body, 8)
 
@@ -209,7 +223,8 @@ def decode_superblock(sector: bytes) -> Superblock | None:
 
     Raises ClusterError(``quorum-damaged``) if its checksum is wrong.
     """
-    magic, _, _, cluster, name, disk, sectors, prepared_ms, base_index, generation = _SUPERBLOCK.unpack_from(sector)
+    magic, _, _, cluster, name, *numbers, residue = _SUPERBLOCK.unpack_from(sector)
+    disk, sectors, prepared_ms, base_index, generation = numbers
     if magic not in (_SUPERBLOCK_MAGIC, _LEFT_MAGIC):
         return None
     if not _checksum_matches(sector, 8):
@@ -223,6 +238,7 @@ def decode_superblock(sector: bytes) -> Superblock | None:
         base_index=base_index,
         generation=generation,
         left=magic == _LEFT_MAGIC,
+        residue=residue,
     )
 
 
@@ -269,6 +285,7 @@ def encode_slot(slot: NodeSlot, disk: int) -> bytes:
             log.tail,
             log.tail_index,
         )
+        body += _VERSION_2.pack(log.key_id, log.residue, 0 if slot.scrubbed_pair is None else slot.scrubbed_pair + 1)
     return _with_checksum(body, 8)
 
 
@@ -279,10 +296,11 @@ def decode_slot(sector: bytes, node: NodeId, disk: int) -> NodeSlot | None:
         return None
     boot, counter, contested, ballot, choice, accepted, networks, pair, hold_ms, epoch, key = numbers
     location = None
+    key_id, residue, scrubbed = _VERSION_2.unpack_from(sector, _SLOT.size + _LOCATION.size)
     if flags & 4:
         where = _LOCATION.unpack_from(sector, _SLOT.size)
         names = ("epoch", "generation", "area", "image_bytes", "image_crc", "image_index", "tail", "tail_index")
-        location = LogLocation(disk=disk, **dict(zip(names, where, strict=True)))
+        location = LogLocation(disk=disk, key_id=key_id, residue=residue, **dict(zip(names, where, strict=True)))
     return NodeSlot(
         node=node,
         boot=boot,
@@ -299,6 +317,7 @@ def decode_slot(sector: bytes, node: NodeId, disk: int) -> NodeSlot | None:
         client_networks=networks,
         key=key,
         log=location,
+        scrubbed_pair=scrubbed - 1 if scrubbed else None,
     )
 
 
@@ -345,10 +364,10 @@ def area_start(block: Superblock, area: int) -> int:
 
 def encode_batch(location: LogLocation, position: int, first_index: int, commands: Sequence[bytes]) -> bytes:
     """Encode the entries from ``first_index`` on as whole sectors, to be written at ``position`` in the log."""
-    payload = _FIRST.pack(first_index) + b"".join(_ENTRY.pack(len(each)) + each for each in commands)
-    assert commands
-    assert len(payload) <= BATCH_BYTES_MAX + _FIRST.size, len(payload)
+    payload = _FIRST.pack(first_index) + join_commands(commands)
     count = -(-len(payload) // _PAYLOAD)
+    assert commands
+    assert count <= BATCH_SECTORS_MAX, len(payload)
     sectors = []
     for number in range(count):
         part = payload[number * _PAYLOAD : (number + 1) * _PAYLOAD]
@@ -358,6 +377,23 @@ def encode_batch(location: LogLocation, position: int, first_index: int, command
         )
         sectors.append(_with_checksum(head + part, 4))
     return b"".join(sectors)
+
+
+def join_commands(commands: Sequence[bytes]) -> bytes:
+    """Concatenate commands, each after its length."""
+    return b"".join(_ENTRY.pack(len(command)) + command for command in commands)
+
+
+def split_commands(joined: bytes) -> tuple[bytes, ...]:
+    """Split the result of :func:`join_commands`."""
+    commands, at = [], 0
+    while at < len(joined):
+        (length,) = _ENTRY.unpack_from(joined, at)
+        at += _ENTRY.size
+        commands.append(joined[at : at + length])
+        at += length
+    assert at == len(joined), "a batch with a correct checksum is incomplete"
+    return tuple(commands)
 
 
 def batch_bytes(commands: Sequence[bytes]) -> int:
@@ -402,14 +438,8 @@ def decode_batch(data: bytes, location: LogLocation, position: int) -> LogBatch 
         if part is None or part[:2] != (position, count):
             return None
         payload += part[2]
-    commands, at = [], _FIRST.size
-    while at < len(payload):
-        (length,) = _ENTRY.unpack_from(payload, at)
-        at += _ENTRY.size
-        commands.append(payload[at : at + length])
-        at += length
-    assert at == len(payload), "a batch with a correct checksum is incomplete"
-    return LogBatch(first_index=_FIRST.unpack_from(payload)[0], commands=tuple(commands), sectors=count)
+    commands = split_commands(payload[_FIRST.size :])
+    return LogBatch(first_index=_FIRST.unpack_from(payload)[0], commands=commands, sectors=count)
 
 
 def check_end(data: bytes, location: LogLocation, position: int) -> None:

@@ -6,7 +6,7 @@ actions. This module connects the parts:
 * ``tasks`` schedules device requests.
 * ``slots`` and ``reservation`` manage this node's records on the disk.
 * ``election`` and ``owner`` win and keep ownership.
-* ``reader`` and ``writer`` access the log on the disk.
+* ``reader`` and ``writer`` access the log on the disk, through ``encryption``. ``scrubber`` overwrites earlier logs.
 * ``followers`` and ``owner_tracker`` are the sending and receiving ends of replication.
 
 Invariants:
@@ -31,6 +31,7 @@ from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.model.settings import DiskTiming
 from clussvc.quorum.disk import layout
 from clussvc.quorum.disk.applied_log import AppliedLog
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.followers import DiskFollowers
 from clussvc.quorum.disk.layout import BATCH_BYTES_MAX, Superblock
 from clussvc.quorum.disk.messages import (
@@ -73,6 +74,7 @@ class QuorumDiskLog:
         boot: int,
         key: int,
         superblock: Superblock,
+        cipher: DiskCipher,
         timing: DiskTiming,
         state: DiskStateMachine,
         index: int,
@@ -109,6 +111,7 @@ class QuorumDiskLog:
             self._tracker,
             self._out,
             block=superblock,
+            cipher=cipher,
             boot=boot,
             service_started_ms=now_ms if service_started_ms is None else service_started_ms,
             key=key,

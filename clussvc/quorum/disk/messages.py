@@ -281,6 +281,10 @@ class DiskStateMachine(Protocol):
         """Whether the last command of this log, a switch to another quorum, has been applied."""
 
     @property
+    def encrypts(self) -> bool:
+        """Whether every node can read an encrypted log."""
+
+    @property
     def mark(self) -> str:
         """The history mark: a short text that identifies the commands applied so far; never empty."""
 

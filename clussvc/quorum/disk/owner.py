@@ -20,6 +20,7 @@ from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.quorum.disk import arbitration, layout
 from clussvc.quorum.disk.applied_log import AppliedLog
 from clussvc.quorum.disk.election import DiskCandidate, Elected
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.followers import DiskFollowers
 from clussvc.quorum.disk.health import CHECK_MS, HUNG_MS, STALE, DiskHealth
 from clussvc.quorum.disk.layout import LogLocation, Superblock
@@ -37,6 +38,7 @@ from clussvc.quorum.disk.owner_lease import DiskRole, OwnerLease
 from clussvc.quorum.disk.owner_tracker import OwnerTracker
 from clussvc.quorum.disk.reader import LogReader
 from clussvc.quorum.disk.reservation import CONFLICT, DiskReservation
+from clussvc.quorum.disk.scrubber import DiskScrubber
 from clussvc.quorum.disk.slots import SlotAccess
 from clussvc.quorum.disk.tasks import (
     RENEWING,
@@ -77,6 +79,7 @@ class DiskOwner:
         out: DiskOutbox,
         *,
         block: Superblock,
+        cipher: DiskCipher,
         boot: int,
         service_started_ms: int,
         key: int,
@@ -109,8 +112,11 @@ class DiskOwner:
         self._candidate = DiskCandidate(
             node, context, block, applied_log, self._slots, self._reservation, out, self._health, rng
         )
-        self._reader = LogReader(block, applied_log)
-        self.writer = DiskLogWriter(context, lease, applied_log, self._slots, block, log_bytes_max=log_bytes_max)
+        self._reader = LogReader(block, applied_log, cipher)
+        self.writer = DiskLogWriter(
+            context, lease, applied_log, self._slots, block, cipher, log_bytes_max=log_bytes_max
+        )
+        self._scrubber = DiskScrubber(context, self._slots, self.writer, block)
         self._tasks = TaskScheduler(context, out, failed=self._failed)
         self._yielding = False
         """Whether to release the disk at the next renewal."""
@@ -156,10 +162,22 @@ class DiskOwner:
             self._tasks.begin(RENEWING, self._renew())
         if self._lease.role is not DiskRole.OWNER:
             return
-        if WRITING not in running and (self._rewrite_due or self.writer.wanted):
-            self._tasks.begin(WRITING, self._rewrite() if self._rewrite_due else self._append())
+        if WRITING not in running and (task := self._next_writing_task()) is not None:
+            self._tasks.begin(WRITING, task)
         if WATCHING not in running and now_ms >= self._next_check_ms:
             self._tasks.begin(WATCHING, self._check_as_owner())
+
+    def _next_writing_task(self) -> Task | None:
+        if self._rewrite_due:
+            return self._rewrite()
+        may_compact = self._context.now_ms >= self.writer.spare_unsafe_until_ms and not self._yielding
+        if self.writer.key_is_outdated and may_compact:
+            return self.writer.replace_log()
+        if self.writer.wanted:
+            return self._append()
+        if self._scrubber.wanted and not self._yielding:
+            return self._scrubber.step(self._still_owns)
+        return None
 
     def issue_request(self) -> None:
         """Issue the next device request."""
@@ -331,7 +349,7 @@ class DiskOwner:
             # The log has just revealed that the cluster switched to another quorum.
             self.retire()
             return
-        yield from self.writer.write_snapshot(generation=0, area=2 * self._slots.mine.pair)
+        yield from self.writer.write_snapshot(location, generation=0, area=2 * self._slots.mine.pair)
         if self._lease.role is not DiskRole.TAKING_OVER:
             return
         self._lease.role = DiskRole.OWNER
@@ -447,7 +465,7 @@ class DiskOwner:
         """Stop after the log's last entry.
 
         Other nodes get that entry from this node, from nodes that already use the new quorum, or from the disk, whose
-        log is left intact.
+        log stays until all nodes have it (:mod:`clussvc.consensus.disk.erasure`).
         """
         held = self._lease.role is not DiskRole.FOLLOWING
         if self._lease.role is DiskRole.OWNER:

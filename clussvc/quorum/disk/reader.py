@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from typing import NoReturn
-
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.disk import layout
+from clussvc.quorum.disk import encryption, layout
 from clussvc.quorum.disk.applied_log import AppliedLog
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.layout import (
     BATCH_SECTORS_MAX,
     CHUNK_SECTORS,
@@ -26,14 +25,22 @@ class LogReader:
     if this node has applied entries that differ from the log's.
     """
 
-    def __init__(self, block: Superblock, applied_log: AppliedLog) -> None:
+    def __init__(self, block: Superblock, applied_log: AppliedLog, cipher: DiskCipher) -> None:
+        self._cipher = cipher
         self._block = block
         self._applied = applied_log
 
     def read(self, location: LogLocation) -> Task:
         """Read the snapshot and the log, and apply what this node is missing."""
-        yield from self._read_snapshot(location)
-        yield from self._replay(location)
+        try:
+            yield from self._read_snapshot(location)
+            yield from self._replay(location)
+        except LogDamaged as damage:
+            raise ClusterError(
+                "quorum-damaged",
+                f"the log on the quorum disk cannot be taken over: {damage}. Start a node with --resetquorumlog to "
+                f"recreate the log from that node's configuration, or {FORCE_QUORUM_HINT}",
+            ) from damage
 
     def _read_snapshot(self, location: LogLocation) -> Task:
         if location.image_index < self._applied.index:
@@ -45,12 +52,12 @@ class LogReader:
             count = min(CHUNK_SECTORS, location.log_start - done)
             snapshot += yield Read(sector=start + done, count=count)
         snapshot = snapshot[: location.image_bytes]
-        intact = layout.crc(snapshot) == location.image_crc
-        if intact:
-            self._applied.check_snapshot(location.image_index, snapshot)
-        if location.image_index > self._applied.index:
-            if not intact:
-                _damaged("the configuration snapshot is damaged (checksum mismatch)")
+        is_needed = location.image_index > self._applied.index
+        if not is_needed and layout.crc(snapshot) != location.image_crc:
+            return
+        snapshot = encryption.read_snapshot(self._cipher, location, snapshot)
+        self._applied.check_snapshot(location.image_index, snapshot)
+        if is_needed:
             self._applied.restore(location.image_index, snapshot)
 
     def _replay(self, location: LogLocation) -> Task:
@@ -72,9 +79,9 @@ class LogReader:
             if found is None:
                 break
             if found.first_index != index + 1:
-                _damaged(f"entry {found.first_index} follows entry {index}")
-            commands += found.commands
-            index += len(found.commands)
+                raise LogDamaged(f"entry {found.first_index} follows entry {index}")
+            commands += encryption.read_commands(self._cipher, location, found)
+            index = location.image_index + len(commands)
             if position + found.sectors > location.tail:
                 maybe_volatile += data[: found.sectors * SECTOR_BYTES]
             position += found.sectors
@@ -95,17 +102,6 @@ class LogReader:
         start = layout.area_start(self._block, location.area) + location.log_start
         count = min(BATCH_SECTORS_MAX + 1, self._block.area_sectors - location.log_start - position)
         data = (yield Read(sector=start + position, count=count)) if count else b""
-        try:
-            layout.check_end(data, location, position)
-        except LogDamaged as damage:
-            _damaged(str(damage))
+        layout.check_end(data, location, position)
         if index < self._applied.index:
-            _damaged(f"the log ends at entry {index}, but this node has applied entry {self._applied.index}")
-
-
-def _damaged(what: str) -> NoReturn:
-    raise ClusterError(
-        "quorum-damaged",
-        f"the log on the quorum disk cannot be taken over: {what}. Start a node with --resetquorumlog to recreate the "
-        f"log from that node's configuration, or {FORCE_QUORUM_HINT}",
-    )
+            raise LogDamaged(f"the log ends at entry {index}, but this node has applied entry {self._applied.index}")

@@ -68,6 +68,8 @@ class SlotAccess:
         self._durable: dict[int, int] = {}
         """The counter in each copy whose last write the device acknowledged."""
         self._rolled_back = rolled_back
+        self.prepared_with_residue = False
+        """Whether the superblock that was read last says that the areas had content before the first log."""
 
     @property
     def mine(self) -> NodeSlot:
@@ -152,6 +154,7 @@ class SlotAccess:
                 # The first write repairs the superblock; see DeviceWorker.
                 return True
             raise
+        self.prepared_with_residue = block is not None and block.residue
         return block is not None and block.disk == self._block.disk
 
     def _begin(self, copies: Sequence[NodeSlot | None]) -> None:

@@ -7,8 +7,9 @@ from collections.abc import Callable, Generator
 from dataclasses import replace
 
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.disk import layout
+from clussvc.quorum.disk import encryption, layout
 from clussvc.quorum.disk.applied_log import AppliedLog
+from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.layout import (
     BATCH_BYTES_MAX,
     BATCH_SECTORS_MAX,
@@ -37,6 +38,7 @@ class DiskLogWriter:
         applied_log: AppliedLog,
         slots: SlotAccess,
         block: Superblock,
+        cipher: DiskCipher,
         *,
         log_bytes_max: int,
     ) -> None:
@@ -45,6 +47,9 @@ class DiskLogWriter:
         self._applied = applied_log
         self._slots = slots
         self._block = block
+        self._cipher = cipher
+        self.spare_unsafe_until_ms = 0
+        """Until this time, a write of the scrubber may still hit the other area of the pair."""
         self.limit(log_bytes_max)
         self._location: LogLocation | None = None
         self._position = 0
@@ -94,6 +99,25 @@ class DiskLogWriter:
 
     # --- on the disk ------------------------------------------------------------------------------------------------
 
+    @property
+    def location(self) -> LogLocation:
+        """The log that this node writes as the owner."""
+        assert self._location is not None
+        return self._location
+
+    @property
+    def key_is_outdated(self) -> bool:
+        """Whether the log must be replaced, because the functional level was raised or the keys were rotated."""
+        return self.location.key_id != self._wanted_key_id
+
+    @property
+    def _wanted_key_id(self) -> int:
+        return self._cipher.key_id if self._applied.state.encrypts else 0
+
+    def forget_residue(self) -> None:
+        """Record that all earlier logs have been overwritten."""
+        self._location = replace(self.location, residue=False)
+
     def with_tail(self, mine: NodeSlot) -> NodeSlot:
         """Return the slot updated with the length of the log that is known to be durable."""
         if self._lease.role is not DiskRole.OWNER or self._location is None:
@@ -111,13 +135,16 @@ class DiskLogWriter:
             if commands and layout.batch_bytes([*commands, waiting.command]) > BATCH_BYTES_MAX:
                 break
             commands.append(waiting.command)
-        capacity = min(self._log_sectors, self._block.area_sectors - self._location.log_start)
-        if self._position + layout.batch_sectors(commands) > capacity:
+        first = self._applied.index + 1
+        stored = encryption.stored_commands(self._cipher, self._location, first, commands)
+        capacity = self._block.area_sectors - self._location.log_start
+        if self._context.now_ms >= self.spare_unsafe_until_ms:
+            capacity = min(capacity, self._log_sectors)
+        if self._position + layout.batch_sectors(stored) > capacity:
             yield from self.replace_log()
             return
         self._writing = [self._queue.popleft() for _ in commands]
-        first = self._applied.index + 1
-        data = layout.encode_batch(self._location, self._position, first, commands)
+        data = layout.encode_batch(self._location, self._position, first, stored)
         start = layout.area_start(self._block, self._location.area) + self._location.log_start + self._position
         yield from self._retry(Write(sector=start, data=data))
         if not (yield from still_owns()):
@@ -137,8 +164,8 @@ class DiskLogWriter:
 
     def replace_log(self) -> Task:
         """Write a snapshot to the other area of the pair, and continue the log after it."""
-        assert self._location is not None
-        yield from self.write_snapshot(generation=self._location.generation + 1, area=self._location.area ^ 1)
+        present = self.location
+        yield from self.write_snapshot(present, generation=present.generation + 1, area=present.area ^ 1)
 
     def end_is_intact(self) -> Generator[Request, bytes, bool]:
         """Read back what was written since the last call, and return whether the disk still has it."""
@@ -157,19 +184,24 @@ class DiskLogWriter:
             self._unchecked_from += checked
         return True
 
-    def write_snapshot(self, *, generation: int, area: int) -> Task:
-        """Write a snapshot to an area, and record in the slot that the log continues after it."""
-        snapshot, index = self._applied.state.snapshot(), self._applied.index
+    def write_snapshot(self, former: LogLocation | None, *, generation: int, area: int) -> Task:
+        """Write a snapshot to an area, and record in the slot that the log continues after it, not at ``former``."""
+        index, key_id = self._applied.index, self._wanted_key_id
+        residue = self._slots.prepared_with_residue if former is None else former.residue or former.key_id != key_id
         location = LogLocation(
             disk=self._block.disk,
             epoch=self._lease.epoch,
             generation=generation,
             area=area,
-            image_bytes=len(snapshot),
-            image_crc=layout.crc(snapshot),
+            image_bytes=0,
+            image_crc=0,
             image_index=index,
             tail_index=index,
+            key_id=key_id,
+            residue=residue and key_id != 0,
         )
+        snapshot = encryption.stored_snapshot(self._cipher, location, self._applied.state.snapshot())
+        location = replace(location, image_bytes=len(snapshot), image_crc=layout.crc(snapshot))
         least = location.log_start + 2 * BATCH_SECTORS_MAX
         if least > self._block.area_sectors:
             raise ClusterError(

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, disk_timing
@@ -36,6 +37,7 @@ class Gate(SharedFile):
 class Entries:
     """A state machine that records commands and asserts that it is never called concurrently."""
 
+    encrypts = True
     retired = False
 
     highest_node = 1
@@ -94,6 +96,7 @@ class Member:
             quorum=QUORUM,
             timing=disk_timing(LAN, hold_ms),
             open_device=self.device,
+            cipher=KeyRingCipher([b"secret"]),
             state_machine=self.entries,
             index=0,
             send=lambda node, frame: None,

@@ -16,6 +16,7 @@ from typing import ClassVar
 
 import pytest
 
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.device_worker import DeviceWorker
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.framing import LENGTH
@@ -459,6 +460,7 @@ class Member:
     """One node's log on real threads, with the locked file as its quorum."""
 
     highest_node = 2
+    encrypts = True
     retired = False
 
     mark = "-"
@@ -481,6 +483,7 @@ class Member:
             quorum=quorum,
             timing=disk_timing(LOOPBACK),
             open_device=lambda: TypeDevice(self.process, owns_process=False),
+            cipher=KeyRingCipher([b"secret"]),
             state_machine=self,
             index=0,
             send=lambda to, frame: None,

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, decode_superblock
+from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from cluster_cli.lab.cluster import WORKER
-from cluster_cli.lab.lab import Lab, Node, eventually
+from cluster_cli.lab.lab import Node, eventually
 from tests.cluster.conftest import three_nodes
 from tests.cluster.timing import change_quorum
 from tests.lab.cluster import Cluster
@@ -55,10 +55,9 @@ def change(cluster: Cluster, *words: str, on: Node) -> None:
     eventually(done, f"cluster {' '.join(words)} on {on.name}")
 
 
-def left(lab: Lab, name: str) -> bool:
-    """Return whether the disk is marked as abandoned by the cluster."""
-    block = decode_superblock((lab.directory / name).read_bytes()[:SECTOR_BYTES])
-    return block is not None and block.left
+def is_erased(disk: Path) -> bool:
+    with disk.open("rb") as file:
+        return all(chunk == bytes(len(chunk)) for chunk in iter(lambda: file.read(1 << 20), b""))
 
 
 def membership_losses(cluster: Cluster) -> list[str]:
@@ -132,6 +131,31 @@ def test_a_lone_node_finds_the_new_quorum_through_the_old_disk(cluster: Cluster)
     wait_generation(cluster, generation + 1, third)
     cluster.wait_group("NODE3", on=third)
     assert "LAST" in {group["name"] for group in cluster.query("group", on=third)}
+    assert not is_erased(lab.directory / "a.disk")
+    for node in (first, second):
+        node.boot()
+        node.start_service()
+    cluster.wait_all_up()
+    eventually(lambda: is_erased(lab.directory / "a.disk"), "the former disk is erased")
+
+
+def test_the_disk_never_shows_a_secret(cluster: Cluster) -> None:
+    """It stays readable for a successor after the keys were rotated."""
+    first, second, third = cluster.lab.nodes
+    disk = Path(cluster.query("/quorum", on=first)["device"])
+    cluster.command("config", "set", "NotifyWebhook=https://example.com/visible-on-disk", on=first)
+    cluster.command("config", "unset", "NotifyWebhook", on=first)
+    assert b"visible-on-disk" not in disk.read_bytes()
+    cluster.command("certificate", "rotate-keys", on=first)
+    third.crash()
+    cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=first)
+    cluster.command("group", "ROTATED", "/create", on=first)
+    first.crash()
+    second.crash()
+    third.boot()
+    third.start_service()
+    cluster.wait_group("NODE3", on=third)
+    assert "ROTATED" in {group["name"] for group in cluster.query("group", on=third)}
     for node in (first, second):
         node.boot()
         node.start_service()

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from clussvc import codec
 from clussvc.consensus.disk import wire
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk
 from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure
 from clussvc.model.errors import ClusterError
@@ -125,6 +126,7 @@ class DiskQuorumLog:
             boot=machine.boots,
             key=(0xC1 << 40 | int(machine.id) << 32 | machine.boots) if quorum.reservations else 0,
             superblock=self._block,
+            cipher=KeyRingCipher([b"secret"]),
             timing=disk_timing(base_timing(profile), quorum.hold_ms),
             state=SimState(self._history, machine, of_log=self._generation, index=index, config=config),
             index=index,

@@ -16,6 +16,7 @@ from clussvc.global_update.apply.entry import Applied, apply, cluster_exists
 from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
 from clussvc.model.reports import Report
+from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
 from clussvc.quorum.non_voters import non_voters
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
@@ -60,6 +61,10 @@ class SimState:
         self._config = config
         self._index = index
         self._boot = machine.boots
+
+    @property
+    def encrypts(self) -> bool:
+        return self._config is None or self._config.level >= ENCRYPTION_LEVEL
 
     @property
     def readmitted(self) -> bool:

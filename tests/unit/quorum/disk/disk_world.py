@@ -12,6 +12,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors
@@ -38,6 +39,7 @@ from clussvc.quorum.disk.messages import (
 from clussvc.quorum.disk.owner import RESET_INDEX_JUMP
 
 TIMING = disk_timing(LAN)
+FIRST_SECRET = b"first secret"
 
 
 @dataclass
@@ -97,7 +99,8 @@ class SharedDisk:
 class ListState:
     """A state machine that is just the list of commands."""
 
-    def __init__(self, highest_node: int) -> None:
+    def __init__(self, highest_node: int, *, upgraded: bool = True) -> None:
+        self._upgraded = upgraded
         self.highest_node = highest_node
         self.index_offset = 0
         """How far the index has jumped ahead through resets of a damaged log."""
@@ -106,6 +109,10 @@ class ListState:
     @property
     def retired(self) -> bool:
         return b"the last one" in self.commands[-1:]
+
+    @property
+    def encrypts(self) -> bool:
+        return self._upgraded or b"upgrade" in self.commands
 
     @property
     def mark(self) -> str:
@@ -141,7 +148,8 @@ class DiskNode:
         self.world = world
         self.id = NodeId(number)
         self.boot = 0
-        self.state = ListState(world.size)
+        self.state = ListState(world.size, upgraded=world.upgraded)
+        self.cipher = KeyRingCipher([FIRST_SECRET])
         self.log: QuorumDiskLog | None = None
         self.held: DiskLeaseRenewed | None = None
         self.leader: NodeId | None = None
@@ -164,6 +172,7 @@ class DiskNode:
             boot=self.boot,
             key=(0xC1 << 32 | self.id << 16 | self.boot) if world.disk.reservations else 0,
             superblock=world.block,
+            cipher=self.cipher,
             timing=TIMING,
             state=self.state,
             index=self.state.index_offset + len(self.state.commands),
@@ -249,7 +258,12 @@ class DiskNode:
 class DiskWorld:
     """The simulated cluster. Times are milliseconds, and all clocks agree."""
 
-    def __init__(self, seed: int, nodes: int, *, reservations: bool, log_bytes_max: int = 4096 * 1024) -> None:
+    def __init__(
+        self, seed: int, nodes: int, *, reservations: bool, log_bytes_max: int = 4096 * 1024, upgraded: bool = True
+    ) -> None:
+        """Unless ``upgraded``, the log is in clear until the command ``upgrade``."""
+        self.upgraded = upgraded
+        self.secrets = [FIRST_SECRET]
         self.random = random.Random(seed)
         self.now_ms = 0
         self._events: list[tuple[int, int, Callable[[], None]]] = []
@@ -371,6 +385,11 @@ class DiskWorld:
                 self.refused.add(command)
 
         self.nodes[number].act(lambda log: log.propose(command, timeout_ms=2_000, done=done, now_ms=self.now_ms))
+
+    def rotate_keys(self) -> None:
+        self.secrets.insert(0, b"secret %d" % len(self.secrets))
+        for node in self.nodes.values():
+            node.cipher.use_secrets(self.secrets)
 
     def check_held(self, node: DiskNode, held: DiskLeaseRenewed) -> None:
         for other in self.nodes.values():

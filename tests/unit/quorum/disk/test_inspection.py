@@ -21,7 +21,7 @@ COUNT = 300
 
 def read(world: DiskWorld) -> DiskContents:
     before = dict(world.disk.sectors)
-    found = inspect_disk(world.disk.read, world.block)
+    found = inspect_disk(world.disk.read, world.block, world.nodes[1].cipher)
     assert before == world.disk.sectors, "it only reads"
     return found
 

@@ -7,6 +7,7 @@ import random
 
 import pytest
 
+from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.quorum.disk import layout
@@ -246,13 +247,15 @@ def test_random_faults(seed: int, reservations: bool) -> None:
     run_random_faults(seed, reservations=reservations)
 
 
-def run_random_faults(seed: int, *, reservations: bool) -> DiskWorld:
+def run_random_faults(seed: int, *, reservations: bool, rotates_keys: bool = False) -> DiskWorld:
     """Inject all kinds of faults for half a minute, then heal everything."""
     world = DiskWorld(seed, 2 + seed % 4, reservations=reservations, log_bytes_max=1 if seed % 3 else 4096 * 1024)
     rng = world.random
     count = 0
-    for _ in range(60):
+    for step in range(60):
         world.run(rng.randint(50, 900))
+        if rotates_keys and step % 6 == 5:
+            world.rotate_keys()
         numbers = sorted(world.nodes)
         number = rng.choice(numbers)
         node = world.nodes[number]
@@ -455,6 +458,7 @@ def test_a_wrong_disk_is_polled_less_often(code: str, most: int) -> None:
         boot=1,
         key=0,
         superblock=Superblock(cluster="c", cluster_name="C", disk=7, sectors=12_800, prepared_ms=0),
+        cipher=KeyRingCipher([b"secret"]),
         timing=TIMING,
         state=ListState(1),
         index=0,
