@@ -295,8 +295,8 @@ class ClusterAccess(Protocol):
         See :mod:`clussvc.service.queries.node_query`.
         """
 
-    def backup(self) -> bytes:
-        """Return the content of a backup file; see :mod:`clussvc.setup.backup`."""
+    def backup(self, passphrase: str) -> bytes:
+        """Return a backup file, encrypted unless the passphrase is empty; see :mod:`clussvc.setup.backup`."""
 
     def send_test_notification(self, author: Author) -> Mapping[str, str]:
         """Send a test event from this node to every configured hook, and return each one's error or an empty string."""

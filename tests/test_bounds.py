@@ -124,6 +124,7 @@ PATHS = (
     ("preparations", "RELEASES_KEPT for each resource", "the oldest goes; the sweeper"),
     ("config-files", "one for each name of a resource; DELETED_KEPT of deleted ones", "the sweeper"),
     ("released-disks", "one for each former quorum disk", "it is erased, or after ATTEMPTS_MAX"),
+    ("secret-files", "one for each secret file of a resource", "the sweeper"),
     ("commands", "RECORDS_KEPT, and those younger than OUTPUT_KEPT_S", "the next command drops the oldest"),
     ("database-jobs", "those younger than KEPT_S", "the next job drops the others"),
     ("patch *.json", "RUNS_KEPT and the present one, LOG_BYTES_MAX for each job", "the oldest run goes"),

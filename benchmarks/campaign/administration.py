@@ -34,7 +34,7 @@ def restore(scene: Scene) -> None:
     """Delete the groups while a replica is stale, and restore a backup of the configuration from before that."""
     _prefer_target(scene)
     backup = scene.database.lab.directory / f"backup-{time.monotonic_ns()}.zip"
-    _run(scene.target, "config", "backup", str(backup))
+    _run(scene.target, "config", "backup", str(backup), "--unencrypted")
     _delete_beside_stale_replica(scene, GROUP, REPLICA_GROUP)
     _run(scene.target, "config", "restore", str(backup), "--no-wait")
 

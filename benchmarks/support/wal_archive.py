@@ -23,7 +23,9 @@ class Archive:
     def attach(self, database: Database) -> None:
         """Turn on archiving for a database of clussvc, and take its only backup."""
         schedules = ("--full", "never", "--incremental", "never")
-        run_command(database, "setup-backups", "--repository", str(self.path), "--stanza", GROUP, *schedules)
+        run_command(
+            database, "setup-backups", "--unencrypted", "--repository", str(self.path), "--stanza", GROUP, *schedules
+        )
         database.settle()
 
     @property

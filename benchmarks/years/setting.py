@@ -138,7 +138,7 @@ def prepare_databases(setting: Setting) -> None:
     run_query(setting.lab[1], "/var/lib/postgresql/PG", TABLE)
     setting.command("resource", "set", "PG Replica", f"Access={RULE}")
     setting.settle()
-    setting.command("postgresql", "setup-backups", "PG", "--repository", f"{SHARED}/PG")
-    setting.command("mariadb", "setup-backups", "MARIA", "--repository", f"{SHARED}/MARIA")
+    setting.command("postgresql", "setup-backups", "PG", "--unencrypted", "--repository", f"{SHARED}/PG")
+    setting.command("mariadb", "setup-backups", "MARIA", "--unencrypted", "--repository", f"{SHARED}/MARIA")
     for group in DIALECTS:  # Restore tests would lengthen every round.
         setting.command("replica", "setup-restore-tests", group, "--schedule", "never")

@@ -52,9 +52,9 @@ def outcome(request: str) -> RequestOutcome:
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential", risks=HARMLESS)
-def backup(offset: int = 0) -> BackupPiece:
+def backup(offset: int = 0, passphrase: str = "", unencrypted: bool = False) -> BackupPiece:
     """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
-    one. Over HTTP, the first piece is the whole backup.
+    one, and needs either a ``passphrase`` or ``unencrypted``. Over HTTP, the first piece is the whole backup.
     """
 
 

@@ -18,6 +18,8 @@ class Source:
     private: tuple[Assigned, ...] = ()
     group: str = ""
     revision: int | None = None
+    restore_secrets: bool = False
+    """The revision also brings back the secrets that were changed since."""
     revert: bool = False
     """Instead, each group returns to the revision that it had before the running deployment."""
     prune: bool = False

@@ -172,13 +172,20 @@ def set_(
 @change("deploy rollback")
 @argument("group", GROUP)
 @option("--to", _REVISION, "The revision, from 'cluster deploy history'; by default the previous one.", "revision")
+@flag("--restore-secrets", "Also return to the revision's secrets and certificates.")
 @_TIMES
 def rollback(
-    session: Session, group: str, revision: int | None, min_healthy_s: int | None, ready_timeout_s: int | None
+    session: Session,
+    group: str,
+    revision: int | None,
+    restore_secrets: bool,
+    min_healthy_s: int | None,
+    ready_timeout_s: int | None,
 ) -> Screen:
     """Deploy an earlier revision of a group."""
     session.require_level(LEVEL)
-    return _deploy(session, api.deployment.roll_back(group, revision, min_healthy_s, ready_timeout_s))
+    chosen = {"restore_secrets": True} if restore_secrets else {}
+    return _deploy(session, api.deployment.roll_back(group, revision, min_healthy_s, ready_timeout_s, **chosen))
 
 
 def _deploy(session: Session, start: Start) -> Screen:

@@ -50,9 +50,15 @@ def set_properties(
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations", risks=ANY_RISK)
 def roll_back(
-    name: str, revision: int | None = None, min_healthy_s: float | None = None, ready_timeout_s: float | None = None
+    name: str,
+    revision: int | None = None,
+    min_healthy_s: float | None = None,
+    ready_timeout_s: float | None = None,
+    restore_secrets: bool = False,
 ) -> OperationRow:
-    """Like :meth:`apply`, for an earlier revision of a group. By default that is the previous one."""
+    """Like :meth:`apply`, for an earlier revision of a group. By default that is the previous one. Secrets and
+    certificates that were changed since are kept, unless ``restore_secrets`` is set.
+    """
 
 
 @OBJECT.query()

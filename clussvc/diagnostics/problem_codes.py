@@ -150,6 +150,7 @@ VALIDATION: Final = {
     "shares-overlap state-shared": "A directory is shared by both SMB and NFS, or a share exposes a server's keys.",
     "failover-cost-unknown recovery-time-unknown": "A part of a group's failover cannot be measured, or has not been.",
     "wait-cut-short": "A group's node would be fenced for another group before its wait is over.",
+    "backups-unencrypted": "A database's backups are in clear, and nobody has chosen that.",
     "backups-untested": "A database has backups, but no schedule for restore tests.",
     "no-suspension suspension-off": "A group cannot be suspended, or its SuspendTimeout is 0.",
     "failure-tolerated single-point-of-failure": (

@@ -68,6 +68,7 @@ FLAGS: Final = {
     "credential-file": ("--credential-file FILE", "/secretfile:credential=FILE"),
     "dry-run": ("--dry-run", "/whatif"),
     "force": ("--force", "/force"),
+    "unencrypted": ("--unencrypted", "/unencrypted"),
     "passphrase-file": ("--passphrase-file FILE", "/passphrasefile:FILE"),
     "path": ("--path", "/path"),
     "private": ("--private", "/priv"),

@@ -136,14 +136,15 @@ class AdminBackend:
     def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
         self._parts.audit.record(action, message, author, warning=warning)
 
-    def backup(self) -> bytes:
-        from clussvc.setup.backup import KEYS, Backup, pack_backup
+    def backup(self, passphrase: str) -> bytes:
+        from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
 
         with self._parts.keys.locked() as ring:
             keys = {name: ring.files[name] for name in KEYS}
-        return pack_backup(
+        content = pack_backup(
             Backup(config=self.config(), index=self.view().index, at_ms=self._clock.wall_ms(), keys=keys)
         )
+        return encrypt_backup(content, passphrase) if passphrase else content
 
     # --- Certificates and the web console -----------------------------------------------------------------------------
 

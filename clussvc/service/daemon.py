@@ -279,7 +279,12 @@ class ClusterService(Runtime):
             execute=self.execute,
         )
         self._preparer = Preparer(node, self._node_config.run, self.config, self._readiness.check_now)
-        self._sweeper = Sweeper(self._node_config.run, self.config, lambda: self._view.phase is NodePhase.MEMBER)
+        self._sweeper = Sweeper(
+            self._node_config.run,
+            NodeId(self._node_config.node_id),
+            self.config,
+            lambda: self._view.phase is NodePhase.MEMBER,
+        )
 
     def _open_tie_breakers(self) -> None:
         """Create the components that resolve a split brain: fencing and the witness."""

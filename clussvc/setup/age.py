@@ -14,16 +14,17 @@ from __future__ import annotations
 
 import base64
 import binascii
+import hashlib
 import hmac
 import os
 import re
+import threading
 from typing import Final
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
-from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
 WORK_FACTOR = 18
 """The base-2 logarithm of scrypt's cost. This is age's own default, and needs 256 MiB of memory."""
@@ -31,6 +32,9 @@ WORK_FACTOR_MAX: Final = 20
 """The highest cost that a file may demand (1 GiB), since files are also decrypted on running nodes."""
 CHUNK_BYTES: Final = 64 << 10
 
+_MEMORY_BYTES_MAX: Final = (1_024 + 64) << WORK_FACTOR_MAX
+_SCRYPT_LOCK: Final = threading.Lock()
+"""Keeps concurrent requests from adding up their memory."""
 _TAG_BYTES: Final = 16
 _NONCE_BYTES: Final = 16
 _FORMAT: Final = b"age-encryption.org/"
@@ -113,8 +117,14 @@ def _without_armor(content: bytes) -> bytes:
 
 
 def _passphrase_cipher(passphrase: str, salt: bytes, factor: int) -> ChaCha20Poly1305:
-    scrypt = Scrypt(salt=_FORMAT + b"v1/scrypt" + salt, length=32, n=1 << factor, r=8, p=1)
-    return ChaCha20Poly1305(scrypt.derive(passphrase.encode()))
+    # The service's other threads keep running, because hashlib releases the interpreter lock.
+    secret, salt = passphrase.encode(errors="surrogatepass"), _FORMAT + b"v1/scrypt" + salt
+    with _SCRYPT_LOCK:
+        try:
+            key = hashlib.scrypt(secret, salt=salt, n=1 << factor, r=8, p=1, maxmem=_MEMORY_BYTES_MAX, dklen=32)
+        except ValueError as error:  # The parameters are valid, so OpenSSL could not allocate its memory.
+            raise MemoryError from error
+    return ChaCha20Poly1305(key)
 
 
 def _derived(file_key: bytes, salt: bytes, purpose: bytes) -> bytes:

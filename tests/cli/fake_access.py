@@ -255,7 +255,7 @@ class FakeAccess:
         self._secrets.update_config(self.config())
         return self._secrets.redactor
 
-    def backup(self):
+    def backup(self, passphrase):
         return b"backup" * 400_000
 
     def send_test_notification(self, author):

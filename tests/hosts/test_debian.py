@@ -98,7 +98,7 @@ def test_production_checklist(pair):
     first.cluster("self-fence enable")
     first.cluster("notification set Program='/usr/bin/tee -a /srv/alerts.json'")
     first.cluster("notification test")
-    first.check("cluster config backup payroll.zip")
+    first.check("cluster config backup payroll.zip --unencrypted")
     findings = first.run("cluster validate --report validation.html")
     print(findings.stdout)
     assert findings.returncode == 0, findings.stderr

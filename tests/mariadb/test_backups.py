@@ -23,7 +23,9 @@ def repository(database):
     with tempfile.TemporaryDirectory(dir="/tmp") as path:
         shutil.chown(path, "mysql")
         database.roles()
-        assert "The full backup" in database.command("mariadb", "setup-backups", "DB", "--repository", path)
+        assert "The full backup" in database.command(
+            "mariadb", "setup-backups", "DB", "--unencrypted", "--repository", path
+        )
         yield path
 
 

@@ -19,7 +19,7 @@ def insert(database, primary, first, last):
 def test_restored_groups_promote_the_newest_data(database):
     primary, _, stale = database.roles()
     database.command("group", "set-owners", "DB", stale.name)
-    assert not primary.cluster("config", "backup", "/run/backup.zip").returncode
+    assert not primary.cluster("config", "backup", "/run/backup.zip", "--unencrypted").returncode
     database.command("group", "stop", "DB Replicas", "--node", stale.name, "--force")
     insert(database, primary, 1, 100)
     for group in ("DB", "DB Replicas"):

@@ -14,6 +14,7 @@ from clussvc.resources.types.postgresql import requests as postgresql_requests
 from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, create_with_reader, new_groups
 from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
+from tests.operations.test_deployment import refusal
 
 RESTORE = postgresql_requests.restore("SQL", name="point", node="NODE2")
 
@@ -326,3 +327,16 @@ def test_a_failed_rollback_must_be_repeated_and_concerns_no_other_group():
     for group in ("SQL", "OTHER"):
         codes = [problem["code"] for problem in world.send(api.group.health(group))["problems"]]
         assert ("operation-incomplete" in codes) == (group == "SQL")
+
+
+def test_a_new_stanza_needs_the_choice_of_encryption(world):
+    def options():
+        return world.access.config().resource_named("SQL Replica").private["BackupOptions"]
+
+    assert refusal(world, postgresql_requests.setup_backups("SQL", stanza="new")).code == "encryption-not-chosen"
+    assert world.run(postgresql_requests.setup_backups("SQL", keep=3))["status"] == "succeeded"
+
+    world.run(postgresql_requests.setup_backups("SQL", stanza="clear", unencrypted=True))
+    assert "repo1-cipher-type=none" in options()
+    world.run(postgresql_requests.setup_backups("SQL", stanza="new", secrets=["repo1-cipher-pass=correct-horse"]))
+    assert "repo1-cipher-type=aes-256-cbc" in options()

@@ -27,16 +27,23 @@ def test_an_unusable_repository_changes_nothing(site):
     options = f"--repo1-path={foreign}", f"--pg1-path={other}", f"--lock-path={other}", "--log-level-file=off"
     as_postgres(site.lab[1], "pgbackrest", "--no-config", "--stanza=SQL", *options, "--no-online", "stanza-create")
 
-    assert "belongs to another database" in site.refusal("setup-backups", "--repository", foreign, "--force")
-    assert "Mount the same storage" in site.refusal("setup-backups", "--repository", f"{MOUNT_POINT}/local")
-    assert "option 'colour'" in site.refusal("setup-backups", "--repository", site.repository, "--option", "colour=y")
+    assert "belongs to another database" in site.refusal(
+        "setup-backups", "--unencrypted", "--repository", foreign, "--force"
+    )
+    assert "Mount the same storage" in site.refusal(
+        "setup-backups", "--unencrypted", "--repository", f"{MOUNT_POINT}/local"
+    )
+    assert "option 'colour'" in site.refusal(
+        "setup-backups", "--unencrypted", "--repository", site.repository, "--option", "colour=y"
+    )
     assert "no backups configured" in site.refusal("backup")
 
 
 def test_one_command_archives_and_backs_up(site):
     (site.shared / "key").write_text(f"{KEY}\n")
-    secret = "--option", "repo1-cipher-type=aes-256-cbc", "--secret-file", f"repo1-cipher-pass={site.shared}/key"
-    assert site.do("setup-backups", "--repository", site.repository, "--dry-run")["switchover"]
+    assert "or choose --unencrypted" in site.refusal("setup-backups", "--repository", site.repository, "--force")
+    secret = "--secret-file", f"repo1-cipher-pass={site.shared}/key"
+    assert site.do("setup-backups", "--unencrypted", "--repository", site.repository, "--dry-run")["switchover"]
     assert not site.repository.exists()
 
     taken = site.do("setup-backups", "--repository", site.repository, "--keep", 1, "--option", "job-retry=0", *secret)[

@@ -61,7 +61,7 @@ def test_each_setting_that_voids_durability_is_named(site):
 @needs_pgbackrest
 def test_a_hardened_database_is_backed_up_fails_over_and_is_rejoined(site):
     options = ("--option=compress-type=bz2", "--option=exclude=a/", "--option=exclude=b/")
-    site.do("setup-backups", "--repository", site.repository, *options, "--force")
+    site.do("setup-backups", "--unencrypted", "--repository", site.repository, *options, "--force")
     site.settle()
     former = site.primary
     assert "exclude=a/\nexclude=b/" in former.run("cat", f"{MOUNT_POINT}/pgbackrest.conf").stdout

@@ -130,7 +130,16 @@ def test_a_rebuild_keeps_the_old_data_with_their_tablespaces(database):
 
 def test_a_replica_is_built_from_a_backup_at_a_limited_rate_with_progress(database):
     repository = shared_directory(database.lab, "repository")
-    run(database.lab[1], "postgresql", "setup-backups", "SQL", "--repository", str(repository), "--force")
+    run(
+        database.lab[1],
+        "postgresql",
+        "setup-backups",
+        "SQL",
+        "--unencrypted",
+        "--repository",
+        str(repository),
+        "--force",
+    )
     database.settle()
     primary, replica, _ = roles(database)
     size_mb = int(sql(primary, "select (sum(pg_database_size(oid)) / 2^20)::int from pg_database"))

@@ -101,7 +101,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
 
 def test_a_standby_cluster_follows_an_archive_and_never_writes_to_it(patroni):
     node, repository = patroni.lab[1], shared_directory(patroni.lab, "repository")
-    run(node, "postgresql", "setup-backups", "SQL", "--repository", str(repository), "--force")
+    run(node, "postgresql", "setup-backups", "SQL", "--unencrypted", "--repository", str(repository), "--force")
     stanza = run(node, "resource", "get", "SQL Replica", "BackupStanza")
     follow = ("postgresql", "follow", "FAR", "--address", f"{NETWORK}.202/{PREFIX}", "--port", "5434")
     follow += ("--repository", str(repository), "--stanza")

@@ -91,7 +91,7 @@ def test_the_data_survive_a_clone_a_rewind_and_a_restore(database):
     assert not sql(first, r"do $$ begin execute E'create table men\xfc ()'; end $$", database="bytes")
     assert not sql(first, "begin; create table prepared (); prepare transaction 'open'")
     repository = shared_directory(database.lab, "repository")
-    run(first, "postgresql", "setup-backups", "SQL", "--repository", str(repository), "--force")
+    run(first, "postgresql", "setup-backups", "SQL", "--unencrypted", "--repository", str(repository), "--force")
     database.settle()
     assert not any(everywhere(database.primary, WRITE))
     expected = everywhere(database.primary, READ)

@@ -129,7 +129,7 @@ def assert_everywhere(database, version, orders):
 
 def test_the_check_lists_all_problems_while_the_database_serves(database, upgrade, shared):
     one, two, three = database.lab.nodes
-    run(one, "setup-backups", "SQL", "--repository", str(shared / "repository"), "--force")
+    run(one, "setup-backups", "SQL", "--unencrypted", "--repository", str(shared / "repository"), "--force")
     started = sql(database, "select pg_postmaster_start_time()")
     sql(database, "create table odd (p regproc); select pg_create_physical_replication_slot('barman')")
     sql(database, "update pg_attribute set attoptions = '{future=1}' where attrelid = 'odd'::regclass and attnum = 1")

@@ -32,7 +32,7 @@ from clussvc.linux.syscalls import wall_ms
 from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
 from clussvc.model.config import Group
 from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
-from clussvc.model.messages import Message, Suggestion
+from clussvc.model.messages import Flag, Message, Suggestion
 from clussvc.model.reports import Report
 
 if TYPE_CHECKING:
@@ -117,11 +117,13 @@ class UpkeepHandler(ConsoleAccess):
         return {"known": known is not None, "refusal": shown, "among": len(config.recent)}
 
     @answers(api.upkeep.backup)
-    def backup(self, offset: int = 0) -> BackupPiece:
+    def backup(self, offset: int = 0, passphrase: str = "", unencrypted: bool = False) -> BackupPiece:
         if offset <= 0:
             self.require_quorum_if_remote("A backup")
-            self._backup = self.access.backup()
-            self.access.audit("backup", "A backup with all keys and secrets was made.", self.author)
+            _require_choice(passphrase, unencrypted=unencrypted)
+            self._backup = self.access.backup(passphrase)
+            kind = "unencrypted" if unencrypted else "encrypted"
+            self.access.audit("backup", f"An {kind} backup with all keys and secrets was made.", self.author)
         # The backup is kept with the connection, and each HTTP request has a new one.
         piece = self._backup[offset:] if self.caller.over_http else self._backup[offset:][:PIECE_BYTES]
         return {"piece": base64.b64encode(piece).decode(), "size": len(self._backup)}
@@ -199,6 +201,20 @@ class UpkeepHandler(ConsoleAccess):
         ):
             raise Refused(_rotation_incomplete(f"Every node must take part ({unreachable}); start, repair or evict it"))
         return {name: RotationState(reply["steps"], reply["next"]) for name, reply in answers.items()}
+
+
+def _require_choice(passphrase: str, *, unencrypted: bool) -> None:
+    if passphrase and unencrypted:
+        raise BadArgument("A backup cannot have a passphrase and be unencrypted; give only one of the two.")
+    if passphrase and (not passphrase.strip() or any(char < " " and char != "\t" for char in passphrase)):
+        raise BadArgument("The passphrase of the backup is blank or has control characters; give one line of text.")
+    if not passphrase and not unencrypted:
+        message = Message(
+            "A backup has all keys and passwords. Give a passphrase ({passphrase}), or choose {unencrypted}.",
+            passphrase=Flag("passphrase-file"),
+            unencrypted=Flag("unencrypted"),
+        )
+        raise Refused(Report(code="encryption-not-chosen", status=Win32.INVALID_PARAMETER, message=message))
 
 
 def _rotation_incomplete(reason: str) -> Report:

@@ -158,6 +158,10 @@ class Phases:
         itemize = not isinstance(cast("object", self._handler.access), UnprivilegedAccess)
         yield from rollback_notes.other_groups_notes(self._before, group, target.restores)
         yield from rollback_notes.restored_secrets_notes(self._before, after, group, itemize=itemize)
+        for revision in group.revisions:
+            if revision.number == target.restores:
+                content = revisions.unpack(revision.content)
+                yield from rollback_notes.kept_secrets_notes(after, group, content, itemize=itemize)
 
     def _target(self) -> Target:
         return target_of(self._before, self._source, self._plans)

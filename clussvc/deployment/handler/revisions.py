@@ -12,6 +12,7 @@ from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, WISH, Plain
 from clussvc.api.requests import encoded
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
+from clussvc.deployment.handler.newest_secrets import with_newer_secrets
 from clussvc.deployment.rules import abandoned_revision
 from clussvc.global_update.audit_trail import value_change
 from clussvc.global_update.instances import resource_instances
@@ -23,6 +24,7 @@ from clussvc.model.operations import running
 from clussvc.model.records import ValueChange
 from clussvc.model.resources.dependency_expression import format_expression, parse_expression
 from clussvc.model.resources.deployments import APPLIED, RUNNING, Revision, in_effect
+from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests, with_files
 
@@ -192,6 +194,29 @@ def all_revisions(config: Config, group: Group) -> list[Revision]:
 def is_same(first: Content, second: Content) -> bool:
     """Return whether two revisions have the same resources and values."""
     return first.keys() == second.keys() and all(first[key].entry == second[key].entry for key in first)
+
+
+def with_newest_secrets(config: Config, group: Group, revision: Revision) -> Content:
+    """Return the content of a revision in which each secret has the last value that it had since."""
+    content = dict(_expanded(config, group, unpack(revision.content)))
+    later = [unpack(one.content) for one in group.revisions if one.took_effect and one.number > revision.number]
+    for newer in (*later, content_of(config, group)):
+        for key, stored in _expanded(config, group, newer).items():
+            if key in content:
+                content[key] = _with_secrets_of(content[key], stored)
+    return content
+
+
+def _with_secrets_of(stored: Stored, newer: Stored) -> Stored:
+    values = stored.entry.get(PARAMETERS, {})
+    merged = with_newer_secrets(values, newer.entry.get(PARAMETERS, {}), {*stored.secret, *newer.secret})
+    entry = {**stored.entry, PARAMETERS: merged}
+    # A value that is carried over must stay masked.
+    if marks := [
+        name for name in newer.entry.get(SECRET_PROPERTIES, ()) if name.casefold() in map(str.casefold, values)
+    ]:
+        entry[SECRET_PROPERTIES] = [*dict.fromkeys([*stored.entry.get(SECRET_PROPERTIES, ()), *marks])]
+    return stored._replace(entry=entry)
 
 
 def document_entry(config: Config, group: Group, content: Content) -> Plain:

@@ -1,9 +1,11 @@
-"""Notes on a rollback: the secrets that it restores, and the groups that it leaves on the newer release."""
+"""Notes on a rollback: the secrets that it restores or keeps, and the groups that it leaves on the newer release."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
+from clussvc.admin.document.layout import PARAMETERS
 from clussvc.deployment.handler import revisions
 from clussvc.global_update.secret_values import wholly_secret
 from clussvc.model.config import Config, Group, Resource
@@ -11,6 +13,7 @@ from clussvc.model.resources.deployments import in_effect
 from clussvc.model.security.secrets import embedded_secrets
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in
+from clussvc.model.user_input.file_digests import with_files
 from clussvc.model.user_input.programs import SECRET_ENVIRONMENT
 
 
@@ -21,9 +24,23 @@ def restored_secrets_notes(before: Config, after: Config, group: Group, *, itemi
         current = _secrets_of(before, present, itemize) if present else {}
         names = [name for name, value in _secrets_of(after, restored, itemize).items() if current.get(name) != value]
         if names:
+            yield f"These secrets and certificates of '{restored.name}' return to older values: {', '.join(names)}."
+
+
+def kept_secrets_notes(after: Config, group: Group, content: revisions.Content, *, itemize: bool) -> Iterator[str]:
+    """Name the secrets and certificates that stay newer than those in the ``content`` of the restored revision."""
+    for resource in after.resources_of(group.id):
+        stored = content[resource.id].entry.get(PARAMETERS, {}) if resource.id in content else {}
+        values = with_files(stored, group.revision_files)
+        private = {name: tuple(value) if isinstance(value, list) else value for name, value in values.items()}
+        older = _secrets_of(after, replace(resource, private=private), itemize)
+        names = [
+            name for name, value in _secrets_of(after, resource, itemize).items() if older.get(name, value) != value
+        ]
+        if names:
             yield (
-                f"These secrets and certificates of '{restored.name}' return to older values: {', '.join(names)}. "
-                "To keep the newer ones, deploy the earlier release from its file."
+                f"'{resource.name}' keeps these newer secrets and certificates: {', '.join(names)}. "
+                "To roll them back too, add --restore-secrets."
             )
 
 

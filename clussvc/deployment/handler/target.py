@@ -83,7 +83,10 @@ def _whole_target(config: Config, source: Source) -> Target:
         running = as_running(config, config.resources_of(group.id))
         revision = _revision(running, group, source.revision, has_pending=running is not config)
         group = revisions.with_present_files(running, group)
-        groups = {group.name: revisions.document_entry(config, group, revisions.unpack(revision.content))}
+        content = revisions.unpack(revision.content)
+        if not source.restore_secrets:
+            content = revisions.with_newest_secrets(config, group, revision)
+        groups = {group.name: revisions.document_entry(config, group, content)}
         deleted, restores = revisions.deployed_since(config, group, revision), revision.number
     else:
         raise BadDocument("it names no group")

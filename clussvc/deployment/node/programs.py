@@ -13,6 +13,7 @@ from clussvc.linux.process.launch import Launch
 from clussvc.linux.process.run_as import RunAs
 from clussvc.resources.sdk.provider import provider_in
 from clussvc.resources.types.application import program, settings
+from clussvc.resources.types.application.file_writer import declared_files
 
 
 def run(supervisor: Supervisor, argv: Sequence[str], output: Output, *, prepares: bool) -> None:
@@ -35,6 +36,8 @@ def run(supervisor: Supervisor, argv: Sequence[str], output: Output, *, prepares
         return not prepares or not _is_in_the_way(Path(path), directory, argv)
 
     keep = supervisor.job.purpose == "run" and not prepares
+    for file in declared_files(values) if keep else ():
+        file.remember(supervisor.record.directory.parents[1], spec.resource)
     with private_files(values, supervisor.record.private, is_wanted, keep=keep):
         command = Launch(
             argv=[program.locate(values, argv[0]), *argv[1:]],

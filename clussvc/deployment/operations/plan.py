@@ -66,10 +66,12 @@ def plan_rollback(
     revision: int | None = None,
     min_healthy_s: float | None = None,
     ready_timeout_s: float | None = None,
+    restore_secrets: bool = False,
 ) -> Plan:
     """Plan the deployment of an earlier revision."""
     cluster.lock("group", waits.rows_of(cluster, [name])[0]["name"])
-    return _plan(cluster, Source(group=name, revision=revision), min_healthy_s, ready_timeout_s)
+    source = Source(group=name, revision=revision, restore_secrets=restore_secrets)
+    return _plan(cluster, source, min_healthy_s, ready_timeout_s)
 
 
 def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_timeout_s: float | None) -> Plan:

@@ -28,6 +28,7 @@ class Arguments:
     ready_timeout_s: float | None = None
     reset: tuple[str, ...] | None = None
     based_on: tuple[Shown, ...] | None = None
+    restore_secrets: bool = False
 
 
 @unique

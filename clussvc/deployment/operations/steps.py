@@ -108,7 +108,8 @@ def _source(run: Run, state: DeploymentState) -> Source:
     if arguments.document is not None:
         return Source(document=arguments.document)
     if run.current().kind == api.deployment.roll_back.name:
-        return Source(group=arguments.name, revision=state.groups[0].restores)
+        revision = state.groups[0].restores
+        return Source(group=arguments.name, revision=revision, restore_secrets=arguments.restore_secrets)
     common, private, reset = arguments.common or (), arguments.private or (), arguments.reset or ()
     return Source(resource=arguments.name, common=common, private=private, reset=reset)
 

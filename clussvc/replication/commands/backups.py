@@ -12,18 +12,19 @@ from clussvc.operations.jobs import UNREACHABLE
 from clussvc.replication.operations.database import ReplicatedDatabase, backup_node
 from clussvc.replication.operations.repository import BACKUP_TYPES, HOOKS, finished_backup, time_text
 from clussvc.replication.restore_tests.values import RECORD, SCHEDULE
-from cluster_cli.commands.declaration import option, together
+from cluster_cli.commands.declaration import flag, option, together
 from cluster_cli.commands.kinds import TEXT, Number, Word
 from cluster_cli.commands.secret_values import read_files
 from cluster_cli.output import tables, terminal
 from cluster_cli.output.render import Screen, printable
 from cluster_cli.session import Session
 
-schedule_options = together(
+setup_options = together(
     option("--full", Word("schedule"), "When to take full backups: as in a crontab, 'every 12h', or 'never'."),
     option("--incremental", Word("schedule"), "When to take incremental backups."),
     option("--time-zone", TEXT, "The time zone of the schedules."),
     option("--keep", Number("count", 1, 9_999_999), "How many full backups to keep."),
+    flag("--unencrypted", "Store the backups in clear. Otherwise give --secret-file repo1-cipher-pass=FILE."),
 )
 
 

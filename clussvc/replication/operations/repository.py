@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
+from clussvc.compat.win32 import Win32
+from clussvc.model.resources.backup_options import (
+    CIPHER,
+    NO_CIPHER,
+    PASSPHRASE,
+    cipher_of,
+    has_passphrase,
+    pairs_in,
+)
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
+from clussvc.operations.cluster import Failed
 from clussvc.replication.operations.database import usage_error
 
 ARGUMENTS: Final = ("repository", "stanza", "options", "secrets")
 HOOKS: Final = {"command": "BackupCommand", "archive_command": "BackupArchiveCommand"}
 BACKUP_TYPES: Final = {"full": "full", "diff": "differential", "incr": "incremental"}
-
-
-def pairs_in(entries: Iterable[str] | None) -> list[tuple[str, str]]:
-    """Split entries of the form NAME=VALUE."""
-    parts = (entry.partition("=") for entry in entries or ())
-    return [(name.strip(), value.strip()) for name, _, value in parts]
 
 
 def require_pairs(given: Mapping[str, Any]) -> None:
@@ -36,11 +40,20 @@ def location_of(values: Mapping[str, Any]) -> list[str]:
     return [values.get("BackupStanza") or "", *(options.get(f"repo1-{name}", "").rstrip("/") for name in names)]
 
 
-def repository_changes(group: str, present: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the properties that result from adding the arguments to the present ones."""
+def repository_changes(
+    group: str, present: Mapping[str, Any], given: Mapping[str, Any], cipher: str = "aes-256-cbc"
+) -> dict[str, Any]:
+    """Return the properties that result from adding the arguments to the present ones.
+
+    A passphrase implies ``cipher``, because pgBackRest would ignore it without one.
+    """
     require_pairs(given)
     old, new = pairs_in(present.get("BackupOptions")), pairs_in(given["options"])
     options = dict(old + new)
+    if given.get("unencrypted"):
+        options[CIPHER] = NO_CIPHER
+    elif has_passphrase(given["secrets"]) and CIPHER not in dict(new) and cipher_of(present) in ("", NO_CIPHER):
+        options[CIPHER] = cipher
     listed = [(name, value) for name, value in old if name not in dict(new)] + new
     if given["repository"]:
         options["repo1-path"] = given["repository"].rstrip("/") or "/"
@@ -55,6 +68,20 @@ def repository_changes(group: str, present: Mapping[str, Any], given: Mapping[st
     if given["secrets"]:
         changes["BackupSecrets"] = given["secrets"]
     return changes
+
+
+def require_encryption_choice(present: Mapping[str, Any], changes: Mapping[str, Any], *, unencrypted: bool) -> None:
+    """Refuse a new stanza without a passphrase or the choice against one. One that is in use may stay as it is."""
+    wanted = {**present, **changes}
+    if not wanted.get("BackupStanza"):
+        return
+    if unencrypted and has_passphrase(changes.get("BackupSecrets")):
+        raise usage_error(f"--unencrypted cannot be combined with the secret {PASSPHRASE}.")
+    is_encrypted = cipher_of(wanted) != "" and has_passphrase(wanted.get("BackupSecrets"))
+    if is_encrypted or cipher_of(wanted) == NO_CIPHER or location_of(present) == location_of(wanted):
+        return
+    message = f"Backups have all data. Give a passphrase (--secret-file {PASSPHRASE}=FILE), or choose --unencrypted."
+    raise Failed(Win32.INVALID_PARAMETER, message, "encryption-not-chosen")
 
 
 def other_repository(group: str, given: Mapping[str, Any]) -> dict[str, Any]:

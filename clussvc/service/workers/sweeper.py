@@ -1,4 +1,4 @@
-"""Garbage collection of the files that deleted resources have left in the node's run directory.
+"""Garbage collection of the files that deleted resources have left in the node's run directory, and of secret files.
 
 It compares the directory with the configuration, and so also covers what was deleted while the node was down.
 The data of resources, including kept copies of databases, are elsewhere and are never removed.
@@ -7,6 +7,7 @@ The data of resources, including kept copies of databases, are elsewhere and are
 from __future__ import annotations
 
 import contextlib
+import itertools
 import re
 import shutil
 import threading
@@ -18,11 +19,18 @@ import structlog
 
 from clussvc.groups.preparations import resource_digest
 from clussvc.linux.files import read_record
-from clussvc.model.config import INSTANCE_SIGN, Config
+from clussvc.model.config import INSTANCE_SIGN, Config, Resource
+from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.operations import running
+from clussvc.model.states import ResourceState
+from clussvc.model.user_input.config_files import files_in, without_content
+from clussvc.model.user_input.program_values import in_directory
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
+from clussvc.resources.sdk.secret_files import SecretFile, forget_file, recorded_files
 
-INTERVAL_S: Final = 30.0
+INTERVAL_S: Final = 5.0
+ROUNDS_PER_SWEEP: Final = 6
+"""Secret files are looked at in every round, and the others less often."""
 DELETED_KEPT: Final = 100
 """How many logs of deleted resources stay, and how many records of their configuration files. A new resource with the
 same name takes over such a record.
@@ -36,11 +44,13 @@ log = structlog.get_logger()
 class Sweeper:
     """The background thread. It reads the disk only after the configuration has changed."""
 
-    def __init__(self, run: Path, config: Callable[[], Config], is_member: Callable[[], bool]) -> None:
+    def __init__(self, run: Path, node: NodeId, config: Callable[[], Config], is_member: Callable[[], bool]) -> None:
+        self._node = node
         self._run = run
         self._config = config
         self._is_member = is_member
         self._swept: Config | None = None
+        self._secrets_swept: Config | None = None
         self._unused: set[Path] = set()
         self._stopping = threading.Event()
 
@@ -53,11 +63,35 @@ class Sweeper:
         self._stopping.set()
 
     def _work(self) -> None:
+        rounds = itertools.count(1)
         while not self._stopping.wait(INTERVAL_S):
             try:
-                self.sweep()
+                self.sweep_secrets()
+                if next(rounds) % ROUNDS_PER_SWEEP == 0:
+                    self.sweep()
             except OSError as error:
                 log.warning("sweep.failed", because=str(error))
+
+    def sweep_secrets(self) -> None:
+        """Remove the secret files of deleted resources, and those that a stopped resource no longer declares."""
+        if not self._is_member() or self._config() is self._secrets_swept:
+            return
+        files = list(recorded_files(self._run))
+        config = self._secrets_swept = self._config()  # It is read last, so it has the resource of every record.
+        unneeded = _unneeded_secrets(files, config, self._node) if files else set()
+        if not unneeded:
+            return
+        taken_over = {file.path for file in recorded_files(self._run) if file not in unneeded}
+        for resource in config.resources.values():  # On a shared file system, another node may be using the file.
+            taken_over.update(_declared_paths(resource))
+        for file in unneeded:
+            try:
+                if file.path not in taken_over:
+                    file.remove(self._run)
+                elif not file.digest:
+                    forget_file(self._run, file.resource, file.path)
+            except OSError as error:
+                log.warning("sweep.failed", because=f"{file.path}: {error.strerror}")
 
     def sweep(self) -> None:
         """Remove what was unused in the previous sweep too: a file can be newer than the configuration read here."""
@@ -75,6 +109,31 @@ class Sweeper:
         self._unused = unused - confirmed
         for path in confirmed:
             _remove(path)
+
+
+def _unneeded_secrets(files: Iterable[SecretFile], config: Config, node: NodeId) -> set[SecretFile]:
+    # A program that runs here removes its former files itself, when it restarts or reloads.
+    active = {key.partition(INSTANCE_SIGN)[0] for key in config.deleted}
+    for resource in config.resources.values():
+        is_stopped = resource.state in (ResourceState.OFFLINE, ResourceState.FAILED)
+        if not is_stopped and config.groups[resource.group].owner == node:
+            active.add(resource.instance_of or resource.id)
+
+    def is_needed(file: SecretFile) -> bool:
+        resource = config.resources.get(ResourceId(file.resource))
+        if resource is None:
+            return False
+        return not file.digest or file.path in _declared_paths(resource)
+
+    return {file for file in files if file.resource not in active and not is_needed(file)}
+
+
+def _declared_paths(resource: Resource) -> Iterator[str]:
+    """Yield the paths of a resource's configuration files, also of those from before a change that awaits a restart."""
+    former = {name: value for name, value in resource.replaced.items() if value is not None}
+    for values in (resource.effective_private, {**resource.effective_private, **former}):
+        with contextlib.suppress(ValueError):  # A script or plug-in may use the property's name for something else.
+            yield from (in_directory(values, file.path) for _, file in files_in(without_content(values)))
 
 
 def _unused_paths(run: Path, resources: set[str]) -> Iterator[Path]:

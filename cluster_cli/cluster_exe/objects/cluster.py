@@ -184,6 +184,7 @@ CLUSTER = ObjectSpec(
         modifier(
             "/passphrasefile:FILE", "With /backup, /restore and /recover: the passphrase of an encrypted backup."
         ).of("backup", "restore", "recover"),
+        modifier("/unencrypted", "With /backup: write the keys and secrets in clear.").of("backup"),
         action("/rebalance", "rebalance"),
         action("/shutdown", "stop", run=lambda session, line: commands.whole_cluster.shutdown(session)),
         action(

@@ -21,13 +21,13 @@ def passphrase_in(source: str | None, *, confirm: bool = False) -> str | None:
     return None if source is None else read_passphrase(source, confirm=confirm)
 
 
-def write(session: Session, file: str, source: str | None) -> Screen:
-    """Write a backup atomically to a file that only its owner can read. The passphrase never leaves this process."""
+def write(session: Session, file: str, source: str | None, *, unencrypted: bool) -> Screen:
+    """Write a backup atomically to a file that only its owner can read."""
     passphrase = passphrase_in(source, confirm=True)
     session.busy("Writing the backup...")
     path, content, size = Path(file).expanduser(), b"", 1
     while len(content) < size:
-        reply = session.call(api.upkeep.backup(len(content)))
+        reply = session.call(api.upkeep.backup(len(content), passphrase or "", unencrypted))
         if not reply["piece"]:
             raise CommandFailed(
                 Win32.RPC_S_CALL_FAILED,
@@ -41,15 +41,10 @@ def write(session: Session, file: str, source: str | None) -> Screen:
         )
     text = f"The backup is in {path}. It contains all keys and passwords, so keep it safe."
     if passphrase is not None:
-        from clussvc.setup.backup import encrypt_backup
-
         _refuse_overwriting(path, source or "")
-        content = encrypt_backup(content, passphrase)
         text = f"The encrypted backup is in {path}. Keep the passphrase outside the cluster; a restore needs it."
     elif path.suffix == ".age":
-        session.note(
-            f"{path} is not encrypted, despite its name; add {session.option('passphrase-file')} to encrypt it."
-        )
+        session.note(f"{path} is not encrypted, despite its name.")
     write_atomically(path, content, mode=0o600)
     return common.done(text, {"file": str(path), "encrypted": passphrase is not None})
 

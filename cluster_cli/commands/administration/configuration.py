@@ -145,12 +145,13 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
 @query("config backup")
 @argument("file", FILE)
 @_PASSPHRASE
-def backup(session: Session, file: str, source: str | None) -> Screen:
+@flag("--unencrypted", "Write the keys and secrets in clear.")
+def backup(session: Session, file: str, source: str | None, unencrypted: bool) -> Screen:
     """Write the configuration with all secrets and keys to a file.
 
-    With --passphrase-file, the file is encrypted in the age format.
+    It needs --passphrase-file, which encrypts the file in the age format, or --unencrypted.
     """
-    return commands.backups.write(session, file, source)
+    return commands.backups.write(session, file, source, unencrypted=unencrypted)
 
 
 @change("config restore")

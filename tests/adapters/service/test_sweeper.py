@@ -38,7 +38,7 @@ def use(run, key):
 
 def sweep_twice(run, is_member=True):
     config = config_with(LIVE)
-    sweeper = Sweeper(run, lambda: config, lambda: is_member)
+    sweeper = Sweeper(run, 1, lambda: config, lambda: is_member)
     sweeper.sweep()
     sweeper.sweep()
     return set(run.rglob("*"))
@@ -60,7 +60,7 @@ def test_a_member_removes_only_the_files_of_deleted_resources(tmp_path):
 def test_a_resource_that_is_created_during_a_sweep_keeps_its_files(tmp_path):
     needed = use(tmp_path, LIVE)
     configs = [config_with(LIVE), config_with()]
-    sweeper = Sweeper(tmp_path, configs.pop, lambda: True)
+    sweeper = Sweeper(tmp_path, 1, configs.pop, lambda: True)
     sweeper.sweep()
     sweeper.sweep()
 

@@ -34,7 +34,12 @@ def encrypted(cluster, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("CLUSSVC_CONFIG", str(tmp_path / "node.toml"))
     monkeypatch.setattr(age, "WORK_FACTOR", 4)
-    cluster.access.backup = lambda: cluster.backup().read_bytes()
+
+    def backup(passphrase):
+        content = cluster.backup().read_bytes()
+        return encrypt_backup(content, passphrase) if passphrase else content
+
+    cluster.access.backup = backup
     Path("pass").write_text("öpen sesame\n")
     assert "encrypted backup" in cluster("/backup:b.age /passphrasefile:pass")
 
@@ -105,8 +110,15 @@ def test_mistakes_neither_show_nor_destroy_the_passphrase(cluster):
     assert not Path("new.age").exists()
 
 
-def test_without_a_passphrase_a_backup_is_a_zip_file(cluster):
-    assert "not encrypted" in cluster("/backup:plain.age")
+def test_a_backup_needs_exactly_one_choice(cluster):
+    assert "/unencrypted" in cluster("/backup:new.zip", status=87)
+    assert "--unencrypted" in linux_style(cluster, "config backup new.zip", status=2)
+    linux_style(cluster, "config backup new.zip --unencrypted --passphrase-file pass", status=2)
+    assert not Path("new.zip").exists()
+
+
+def test_an_unencrypted_backup_is_a_zip_file(cluster):
+    assert "not encrypted" in cluster("/backup:plain.age /unencrypted")
     assert zipfile.is_zipfile("plain.age")
     assert "was not used" in cluster("/restore:plain.age /passphrasefile:pass", status=3)
 

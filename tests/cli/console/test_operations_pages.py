@@ -15,7 +15,7 @@ from clussvc.admin.roles import Role
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.patching.values import settings as patching
-from clussvc.setup.backup import KEYS, Backup, pack_backup
+from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
 from tests.cli.fake_access import FakeAccess
 from tests.cli.fake_console import fake_console
 from tests.lab import browser
@@ -34,8 +34,9 @@ class RecentAccess(FakeAccess):
     def _now_ms(self):
         return self.start_ms + self._index * 10_000
 
-    def backup(self):
-        return pack_backup(Backup(config=self.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b"")))
+    def backup(self, passphrase):
+        content = pack_backup(Backup(config=self.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b"")))
+        return encrypt_backup(content, passphrase) if passphrase else content
 
     def make_admin_certificate(self, *, name, role):
         return {**super().make_admin_certificate(name=name, role=role), "addresses": ""}
@@ -278,6 +279,11 @@ def test_an_export_is_edited_and_applied(console, page, tmp_path):
 def test_an_encrypted_backup_is_restored(console, page):
     passphrase = "correct horse battery"
     open_page(page, "Backups")
+    press(page, "Download backup")
+    expect_text(page, "Give a passphrase")
+    page.get_by_label("Do not encrypt").check()
+    assert zipfile.is_zipfile(downloaded(page, "Download backup"))
+    page.get_by_label("Do not encrypt").uncheck()
     page.get_by_label("Passphrase", exact=True).fill(passphrase)
     press(page, "Download backup")
     expect_text(page, "The two passphrases differ")

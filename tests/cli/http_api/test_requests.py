@@ -189,9 +189,12 @@ def test_a_list_in_a_url_is_a_repeated_parameter(server):
 
 
 def test_a_backup_arrives_whole(server):
-    result = server.with_certificate().post("upkeep/backup").body["result"]
+    client = server.with_certificate()
+    assert client.post("upkeep/backup").body["code"] == "encryption-not-chosen"
 
-    assert base64.b64decode(result["piece"]) == server.access.backup()
+    result = client.post("upkeep/backup", {"unencrypted": True}).body["result"]
+
+    assert base64.b64decode(result["piece"]) == server.access.backup("")
 
 
 def test_bad_requests_get_a_code_change_nothing_and_repeat_no_value(server):

@@ -99,3 +99,13 @@ def test_backups_without_restore_tests(user):
     user.run("cluster resource set '{app} Replica' BackupStanza=app BackupOptions=repo1-path=/srv/backups")
     user.view = "cluster validate"
     user.fix("backups-untested")
+
+
+@covers("backups-unencrypted")
+def test_backups_that_are_unencrypted_by_omission(user):
+    user.run("cluster resource set '{app} Replica' BackupStanza=app BackupOptions=repo1-path=/srv/backups")
+    user.view = "cluster validate"
+    assert user.suggestion("backups-unencrypted", "cluster ", None).endswith("--unencrypted")
+
+    user.run("cluster resource set '{app} Replica' BackupOptions.repo1-cipher-type=none")
+    assert not user.steps("backups-unencrypted", None)

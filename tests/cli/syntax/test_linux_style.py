@@ -228,7 +228,7 @@ NEED_MORE = {
     "quorum set --disk-lease 2s": "/quorum /hold:2000",
     "quorum set-witness /mnt/w --force": "/quorum /witness:/mnt/w /force",
     "quorum set-witness none": "/quorum /witness:none",
-    "config backup b.zip": "/backup:b.zip",
+    "config backup b.zip --unencrypted": "/backup:b.zip /unencrypted",
     "config restore b.zip --prune": "/restore:b.zip /prune /yes",
     "config recover b.zip": "/recover:b.zip",
     "resource logs X --lines 5 --node N": "resource X /logs /lines:5 /node:N",

@@ -28,9 +28,12 @@ def test_remote_access_to_keys_needs_a_valid_certificate_and_quorum(cluster, tmp
 
     node.mute()
     eventually(lambda: not cluster.is_active_member(node), "the node loses quorum")
-    for args in ((f"/backup:{tmp_path}/remote.zip",), ("admincert", "other", f"/folder:{tmp_path}/other")):
+    for args in (
+        (f"/backup:{tmp_path}/remote.zip", "/unencrypted"),
+        ("admincert", "other", f"/folder:{tmp_path}/other"),
+    ):
         assert "by a node that has quorum" in remotely(tmp_path / "new", *args)
-    cluster.command(f"/backup:{tmp_path}/local.zip", on=node)
+    cluster.command(f"/backup:{tmp_path}/local.zip", "/unencrypted", on=node)
     eventually(lambda: "audit.backup" in node.log.read_text(), "the service log records the backup")
     node.heal()
     eventually(

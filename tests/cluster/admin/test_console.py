@@ -30,8 +30,9 @@ def test_authentication_and_roles(cluster, tmp_path):
     assert "has ended" in post("/ask", {"ask": ["Node", "status"]}, visit="guess")["error"]
     export = {"command": "config export", "values": {"file": f"{tmp_path}/x"}}
     assert "in a terminal" in post("/ask", {"commands": [export]}, visit=root)["error"]
-    for download in ("config backup", "log bundle"):  # This process has yet to import what they need.
-        command = {"command": download, "values": {"file": {"name": "x.zip"}}}
+    # This process has yet to import what they need.
+    for download, values in (("config backup", {"unencrypted": True}), ("log bundle", {})):
+        command = {"command": download, "values": {"file": {"name": "x.zip"}, **values}}
         assert post("/ask", {"commands": [command]}, visit=root)["ok"]["content"]
     assert "is malformed" in post("/ask", [1], visit=root)["error"]
 

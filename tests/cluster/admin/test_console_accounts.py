@@ -80,7 +80,7 @@ def test_password_sign_in_and_session_expiry(cluster, etc):
         cluster.command(*ending, on=cluster.lab[1])
         eventually(lambda bob=bob: not works(bob), "the session ends")
 
-    cluster.command(f"/backup:{etc}/b.zip", on=cluster.lab[2])
+    cluster.command(f"/backup:{etc}/b.zip", "/unencrypted", on=cluster.lab[2])
     history = cluster.command("events", "/limit:60", on=cluster.lab[2])
     for reported in (
         "with a password (alice)",

@@ -66,7 +66,8 @@ def test_validate_create_back_up_and_recover(directory):
         sh(f"echo opens >/etc/app.key; cluster /apply:{directory}/g.yaml /yes; cluster group G /on:NODE1 /wait:60", one)
         eventually(lambda: "NODE1" in sh("cluster res APP /cryptochk", one), "the key is saved")
         (trusted,) = directory.glob("clussvc/**/ca.pem")
-        sh(f"cluster SHOP /backup:{directory}/old.zip; cluster MAIL /create /nodes:NODE3 /profile:{LONG_LEASE}")
+        sh(f"cluster SHOP /backup:{directory}/old.zip /unencrypted")
+        sh(f"cluster MAIL /create /nodes:NODE3 /profile:{LONG_LEASE}")
         authority = "cat /var/lib/clussvc/keys/ca.pem"
         first, of_other = trusted.read_text(), sh(authority, other)
         assert sh("cluster /cluster:SHOP,MAIL /rotatekeys /whatif").count("Nothing was changed") == 2
@@ -76,7 +77,7 @@ def test_validate_create_back_up_and_recover(directory):
         assert sh("cluster /cluster:SHOP,MAIL node").count(" Up") == 3
         other.crash()
         other.boot()
-        before = sh(f"cluster SHOP /backup:{directory}/b.zip >/dev/null; cluster SHOP /export")
+        before = sh(f"cluster SHOP /backup:{directory}/b.zip /unencrypted >/dev/null; cluster SHOP /export")
         assert (directory / "b.zip").stat().st_mode & 0o077 == 0
         assert first != trusted.read_text() == sh(authority, two)
 

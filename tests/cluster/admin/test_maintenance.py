@@ -64,7 +64,7 @@ def test_validate_measures_every_network_path(cluster):
 
 def test_restoring_the_backup_of_another_cluster_is_refused(cluster, tmp_path):
     file = tmp_path / "b.zip"
-    cluster.command(f"/backup:{file}")
+    cluster.command(f"/backup:{file}", "/unencrypted")
     assert run_cli(cluster.lab[1].socket, [f"/restore:{file}"]).returncode == 3
     own = read_backup(file)
     file.write_bytes(pack_backup(replace(own, config=replace(own.config, cluster="other"))))
@@ -82,10 +82,10 @@ def test_restore_recovers_secrets_without_printing_them(cluster, tmp_path):
         "Name=N",
         "TsigKey=k:c2VjcmV0",
     )
-    for args in (made, (f"/backup:{tmp_path}/a.zip",), ("res", "N", "/delete")):
+    for args in (made, (f"/backup:{tmp_path}/a.zip", "/unencrypted"), ("res", "N", "/delete")):
         cluster.command(*args)
     assert "c2VjcmV0" not in cluster.command(f"/restore:{tmp_path}/a.zip", "/yes")
-    cluster.command(f"/backup:{tmp_path}/b.zip")
+    cluster.command(f"/backup:{tmp_path}/b.zip", "/unencrypted")
     cluster.command("res", "N", "/delete")
     assert read_backup(tmp_path / "b.zip").config.resource_named("N").private["TsigKey"] == "k:c2VjcmV0"
 

@@ -143,10 +143,9 @@ def test_the_disk_never_shows_a_secret(cluster: Cluster) -> None:
     """It stays readable for a successor after the keys were rotated."""
     first, second, third = cluster.lab.nodes
     disk = Path(cluster.query("/quorum", on=first)["device"])
-    cluster.command("config", "set", "NotifyWebhook=https://example.com/visible-on-disk", on=first)
-    cluster.command("config", "unset", "NotifyWebhook", on=first)
+    cluster.command("/priv", "Password=visible-on-disk", on=first)
     assert b"visible-on-disk" not in disk.read_bytes()
-    cluster.command("certificate", "rotate-keys", on=first)
+    change(cluster, "certificate", "rotate-keys", "--force", on=first)
     third.crash()
     cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=first)
     cluster.command("group", "ROTATED", "/create", on=first)

@@ -18,8 +18,8 @@ class Groups(Pipeline):
     documents = (release("SHOP", "WEB", "OTHER"),)
 
 
-def rollback_notes(world, group):
-    return "\n".join(world.send(api.operation.preview(api.deployment.roll_back(group)))["notes"])
+def rollback_notes(world, group, **options):
+    return "\n".join(world.send(api.operation.preview(api.deployment.roll_back(group, **options)))["notes"])
 
 
 @pytest.mark.parametrize("name", ["SecretEnvironment", "Environment"])
@@ -61,17 +61,69 @@ def test_a_token_is_told_to_set_the_user_directory_itself():
     assert "administrator" not in message
 
 
-def test_a_rollback_names_the_secrets_that_return():
-    def version(text):
-        return release(
-            "SHOP",
-            SecretEnvironment={"PGPASSWORD": text, "SAME": "never-rotated"},
-            SecretConfigFiles={"/run/tls.key": text},
-            ConfigFiles={"/run/tls.crt": f"-----BEGIN CERTIFICATE-----\n{text}", "/run/app.conf": text},
-        )
+def version(number, secret):
+    certificate = f"-----BEGIN CERTIFICATE-----\n{secret}\n-----END CERTIFICATE-----\n"
+    return release(
+        "SHOP",
+        line=f"/v{number}",
+        Environment={"RELEASE": str(number), "DB": f"postgres://app:{secret}@db/shop{number}"},
+        SecretEnvironment={"PGPASSWORD": secret, "SAME": "never-rotated"},
+        SecretConfigFiles={"/run/tls.key": secret},
+        ConfigFiles={"/run/tls.crt": certificate, "/run/app.conf": f"release {number}"},
+    )
 
-    notes = rollback_notes(Deployed(version("first-value"), version("second-value")), "SHOP")
 
+def values_of(world):
+    return dict(world.access.config().resource_named("SHOP-app").private)
+
+
+@pytest.mark.parametrize(("restore_secrets", "expected"), [(False, "second-value"), (True, "first-value")])
+def test_a_rollback_keeps_newer_secrets_unless_it_is_asked(restore_secrets, expected):
+    world = Deployed(version(1, "first-value"), version(2, "second-value"))
+
+    row = world.run(api.deployment.roll_back("SHOP", restore_secrets=restore_secrets))
+
+    assert row["status"] == "succeeded"
+    assert values_of(world) == values_of(Deployed(version(1, expected)))
+
+
+def test_a_secret_that_was_removed_returns_with_its_last_value():
+    without = release("SHOP", line="/v3", SecretEnvironment={"OTHER": "other-value"})
+    world = Deployed(version(1, "first-value"), version(2, "second-value"), without)
+
+    world.run(api.deployment.roll_back("SHOP", 1))
+
+    assert values_of(world) == values_of(Deployed(version(1, "second-value")))
+
+
+def test_a_password_is_not_sent_to_another_server():
+    first, second = ({"DB": f"postgres://app:password{number}@db{number}/shop"} for number in (1, 2))
+    world = Deployed(release("SHOP", Environment=first), release("SHOP", Environment=second))
+
+    world.run(api.deployment.roll_back("SHOP"))
+
+    assert values_of(world)["Environment"] == (f"DB={first['DB']}",)
+
+
+def test_a_kept_value_stays_marked_as_secret():
+    marked = release("SHOP", line="/v2", CurrentDirectory="/hidden-value")
+    marked["groups"]["SHOP"]["Resources"]["SHOP-app"]["SecretProperties"] = ["CurrentDirectory"]
+    world = Deployed(release("SHOP", CurrentDirectory="/srv"), marked)
+
+    world.run(api.deployment.roll_back("SHOP"))
+
+    resource = world.access.config().resource_named("SHOP-app")
+    assert (resource.private["CommandLine"], resource.private["CurrentDirectory"]) == ("/v1", "/hidden-value")
+    assert resource.secret_properties == ("CurrentDirectory",)
+
+
+@pytest.mark.parametrize("restore_secrets", [False, True])
+def test_a_rollback_names_the_secrets_that_stay_or_return(restore_secrets):
+    world = Deployed(version(1, "first-value"), version(1, "second-value"))
+
+    notes = rollback_notes(world, "SHOP", restore_secrets=restore_secrets)
+
+    assert ("--restore-secrets" in notes) != restore_secrets
     assert all(name in notes for name in ("PGPASSWORD", "/run/tls.key", "/run/tls.crt"))
     assert not any(text in notes for text in ("SAME", "app.conf", "-value"))
 

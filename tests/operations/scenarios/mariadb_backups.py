@@ -37,7 +37,7 @@ class _Running(_MariaDB):
 
 class MariaDBBackupSetup(_Running):
     def start(self):
-        return requests.setup_backups("DB", "/srv/backups")
+        return requests.setup_backups("DB", "/srv/backups", unencrypted=True)
 
     def check(self, row):
         stanza = self.access.config().resource_named("DB Replica").private.get("BackupStanza")

@@ -29,7 +29,7 @@ def test_backups_are_set_up_and_a_replica_is_rebuilt_while_commits_block(site):
     stop_replicas(site, "SQL Copies", *replicas)
     wait_until(lambda: "commits-blocked" in str(site.do("status")["problems"]), "commits block")
 
-    site.do("setup-backups", "--repository", site.repository, "--force")
+    site.do("setup-backups", "--unencrypted", "--repository", site.repository, "--force")
     site.do("backup")
     site.do("reinit", replicas[0].name, "--force")
 

@@ -23,7 +23,16 @@ def site(directory):
             as_postgres(node, "mkdir", f"{MOUNT_POINT}/space")
         site.sql(f"create tablespace space location '{MOUNT_POINT}/space'")
         site.sql("create table digits (n int) tablespace space")
-        site.do("setup-backups", "--repository", site.repository, "--full", "never", "--incremental", "never")
+        site.do(
+            "setup-backups",
+            "--unencrypted",
+            "--repository",
+            site.repository,
+            "--full",
+            "never",
+            "--incremental",
+            "never",
+        )
         site.after_1 = insert(site, 1)
         site.xid_2 = site.sql("insert into digits values (2) returning txid_current()")
         site.wait_in_sync(*site.lab.nodes)
@@ -63,7 +72,7 @@ def test_a_copy_shares_neither_archive_nor_tablespaces(site):
     assert "off" == site.sql("show archive_mode", **copy)
     assert histories == set(site.repository.rglob("*.history"))
     same = "--repository", site.repository, "--stanza", "SQL", "--force"
-    assert "archives into that stanza" in site.refusal("setup-backups", *same, group="COPY")
+    assert "archives into that stanza" in site.refusal("setup-backups", "--unencrypted", *same, group="COPY")
     assert "already has a database" in site.refusal("restore", "--latest", "--into", "COPY")
     for name in ("COPY", "COPY Replicas"):
         site.run("group", "delete", name, "--force")
@@ -237,5 +246,8 @@ def test_a_new_group_continues_the_archive_after_everything_else_is_lost(site):
     site.do("restore", "--latest", "--repository", site.repository)
 
     assert_everywhere(site, rows)
-    assert "has WAL already" in site.refusal("setup-backups", "--repository", site.repository)
-    assert site.do("setup-backups", "--repository", site.repository, "--force")["backup"]["timeline"] > timeline
+    assert "has WAL already" in site.refusal("setup-backups", "--unencrypted", "--repository", site.repository)
+    assert (
+        site.do("setup-backups", "--unencrypted", "--repository", site.repository, "--force")["backup"]["timeline"]
+        > timeline
+    )

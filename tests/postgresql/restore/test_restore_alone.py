@@ -26,7 +26,7 @@ def crash_at(site, pattern, *words):
 
 def test_no_crash_loses_the_only_copy(directory):
     with running_site(directory, 1) as site:
-        site.do("setup-backups", "--repository", site.repository)
+        site.do("setup-backups", "--unencrypted", "--repository", site.repository)
         target = "--lsn", site.sql("select pg_current_wal_insert_lsn()")
         site.sql("create table later as select 7")
         copy = "--into", "COPY", "--address", f"{NETWORK}.202/24", "--port", 5433
@@ -41,7 +41,7 @@ def test_no_crash_loses_the_only_copy(directory):
 
 def test_latest_drops_no_commit_of_a_running_database(directory):
     with running_site(directory / "latest", 1) as site, ThreadPoolExecutor() as pool:
-        site.do("setup-backups", "--repository", site.repository)
+        site.do("setup-backups", "--unencrypted", "--repository", site.repository)
         files = site.lab[1].directory / "sql"
         refused = pool.submit(site.refusal, "restore", "--latest", "--force")
         eventually((files / "data.restore").exists, "the restore has begun")

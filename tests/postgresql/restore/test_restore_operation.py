@@ -16,7 +16,16 @@ COUNT = "select count(*) from numbers"
 def site(directory):
     with running_site(directory) as site:
         site.sql("create table numbers (n int)")
-        site.do("setup-backups", "--repository", site.repository, "--full", "never", "--incremental", "never")
+        site.do(
+            "setup-backups",
+            "--unencrypted",
+            "--repository",
+            site.repository,
+            "--full",
+            "never",
+            "--incremental",
+            "never",
+        )
         yield site
 
 

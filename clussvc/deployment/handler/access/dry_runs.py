@@ -62,7 +62,7 @@ def _compare_rollback(handler: Handler, source: Source) -> Comparison:
     """Compare the real values, since the caller gives none. As in the history, what was ever secret is masked."""
     group = handler.group(source.group)
     redactor = handler.access.redactor()
-    source = Source(group=group.name, revision=source.revision)
+    source = Source(group=group.name, revision=source.revision, restore_secrets=source.restore_secrets)
     try:
         comparison = Phases(_unprivileged(handler, handler.access.config()), source, ()).compare()
     except Refused as refused:

@@ -19,6 +19,7 @@ import secrets
 import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
@@ -28,10 +29,11 @@ from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
-from clussvc.model.user_input.config_files import files_in
+from clussvc.model.user_input.config_files import SECRET_FILES, files_in
 from clussvc.model.user_input.program_values import DEFAULT_MODES as DEFAULT_MODES
 from clussvc.model.user_input.program_values import is_in_user_directory
 from clussvc.resources.sdk.paths import node_run_directory
+from clussvc.resources.sdk.secret_files import forget_file, remember_file
 from clussvc.resources.types.application.settings import Values, account_of, in_directory
 from clussvc.resources.types.application.user_directory import in_parent_as
 from clussvc.resources.types.base import Resource
@@ -51,6 +53,12 @@ class DeclaredFile:
     mode: int
     writer: tuple[int, int] | None = None
     """An account that must be able to write there."""
+    is_secret: bool = False
+
+    def remember(self, run: Path, resource_id: str) -> None:
+        """Before a secret file is written, record it in the node's run directory for its later removal."""
+        if self.is_secret:
+            remember_file(run, resource_id, self.path, _digest(self.content))
 
     def in_parent(self, *, create: bool = False) -> contextlib.AbstractContextManager[tuple[int, str]]:
         """Provide a descriptor of its directory, and its name. Raises OSError."""
@@ -79,7 +87,7 @@ def declared_files(values: Values) -> Iterator[DeclaredFile]:
         mode = int(file.mode or DEFAULT_MODES[name], 8)
         path = in_directory(values, file.path)
         writer = owner_ids(user, group) if is_in_user_directory(values, path) else None
-        yield DeclaredFile(path, file.content.encode(), owner, mode, writer)
+        yield DeclaredFile(path, file.content.encode(), owner, mode, writer, is_secret=name == SECRET_FILES)
 
 
 def write_files(resource: Resource, values: Values) -> None:
@@ -93,6 +101,7 @@ def write_files(resource: Resource, values: Values) -> None:
     declared = {file.path: file for file in declared_files(values)}
     try:
         for path, file in declared.items():
+            file.remember(node_run_directory(resource), resource.id)
             kept = file.write(before.get(path, ""))
             written[path] = _digest(file.content)
             if kept:
@@ -100,6 +109,7 @@ def write_files(resource: Resource, values: Values) -> None:
         for path in before.keys() - declared.keys():
             # An earlier resource with this name may have had more rights.
             _remove(path, written.pop(path), 0 if is_own_record else owner_ids(*account_of(values))[0])
+            forget_file(node_run_directory(resource), resource_id, path)
         if written:
             written[_RESOURCE_KEY] = resource_id
     except OSError as error:

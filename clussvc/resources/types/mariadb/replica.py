@@ -33,7 +33,7 @@ from clussvc.plugin.types import (
     command,
     package_hint,
 )
-from clussvc.resources.types.mariadb.backup import restore_test, scheduler
+from clussvc.resources.types.mariadb.backup import options, restore_test, scheduler
 from clussvc.resources.types.mariadb.replication.drain import interrupt_replay
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.replication.reachability import connection_problem
@@ -144,6 +144,7 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
             )
         for conflict in settings.conflicts(Layout.of(change.new.values), has_certificate=change.new.cluster.level >= 5):
             yield Verdict.refusal("Settings", conflict)
+        yield from options.verdicts(change)
         if change.old is None or not change.old.online or "Settings" not in change.changed:
             return
         old, new = settings.parse(change.old.items("Settings")), settings.parse(change.new.items("Settings"))

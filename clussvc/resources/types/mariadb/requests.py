@@ -34,8 +34,12 @@ def setup_backups(
     incremental: str = "",
     time_zone: str = "",
     keep: int | None = None,
+    unencrypted: bool = False,
 ) -> OperationRow:
-    """Set up or change archiving and scheduled backups, and take a backup. Empty arguments keep their values."""
+    """Set up or change archiving and scheduled backups, and take a backup. Empty arguments keep their values.
+
+    A new stanza needs ``repo1-cipher-pass=PASSPHRASE`` among the ``secrets``, or ``unencrypted``.
+    """
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations.restore", secret=("secrets", "creation"), risks=DATA_LOSS)

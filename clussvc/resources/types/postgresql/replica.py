@@ -30,19 +30,23 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
 from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, concerns_only_tests
+from clussvc.replication.rules.backup_encryption import unchosen_encryption
 from clussvc.replication.rules.takeover import Backlog
+from clussvc.replication.sdk.certificates import ServerCertificate
 from clussvc.replication.sdk.kept_data import KeptData
 from clussvc.replication.sdk.switchover import is_in_sync
 from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.property_bag import PropertyBag
+from clussvc.resources.sdk.secret_files import remember_secret_files
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.backup import kept_data as kept_sets
+from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
 from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts, replica_verdicts
@@ -61,6 +65,7 @@ from clussvc.resources.types.postgresql.replication.promotion import parse_posit
 from clussvc.resources.types.postgresql.replication.repair import prove_repair
 from clussvc.resources.types.postgresql.replication.slots import SlotWorker
 from clussvc.resources.types.postgresql.replication.standby_cluster import (
+    PASSWORD_FILE,
     StandbyClusterWorker,
     conversion_problem,
     is_standby_cluster,
@@ -248,6 +253,8 @@ class PostgreSQLReplica(RestoreTestable):
         """Judge Access and the lists of nodes, and describe the restarts that Settings need."""
         yield from property_verdicts(change, cls.info)
         yield from replica_verdicts(change)
+        # Without a cipher, pgBackRest ignores a passphrase.
+        yield from unchosen_encryption(change, "postgresql setup-backups", is_encrypted=False)
 
     @classmethod
     def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
@@ -465,6 +472,8 @@ class PostgreSQLReplica(RestoreTestable):
 
     def _prepare(self) -> None:
         values = values_of(self.resource)
+        names = ("password", PASSWORD_FILE, pgbackrest.CONFIG, ServerCertificate.SERVER_FILE)
+        remember_secret_files(self.resource, *(self._layout.directory / name for name in names))
         self._layout.prepare(
             str(values["Password"]).strip(), listed(values, "Access"), readable=bool(values.get("Readable"))
         )

@@ -86,8 +86,12 @@ def setup_backups(
     keep: int | None = None,
     command: str = "",
     archive_command: str = "",
+    unencrypted: bool = False,
 ) -> OperationRow:
-    """Set up or change WAL archiving and scheduled backups, and take a backup. Empty arguments keep their values."""
+    """Set up or change WAL archiving and scheduled backups, and take a backup. Empty arguments keep their values.
+
+    A new stanza needs ``repo1-cipher-pass=PASSPHRASE`` among the ``secrets``, or ``unencrypted``.
+    """
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, ".operations.reinit", risks=DATA_LOSS)

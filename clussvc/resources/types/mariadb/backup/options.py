@@ -7,10 +7,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from clussvc.model.resources.backup_options import (
+    CIPHER,
+    PASSPHRASE,
+    has_passphrase,
+    pairs_in,
+)
+from clussvc.plugin.types import Change, Verdict
+from clussvc.replication.rules.backup_encryption import unchosen_encryption
+
 PATH: Final = "repo1-path"
 RETENTION: Final = "repo1-retention-full"
-CIPHER: Final = "repo1-cipher-type"
-PASSPHRASE: Final = "repo1-cipher-pass"  # noqa: S105
 ARCHIVE_INTERVAL: Final = "archive-interval"
 _COUNT: Final = r"[1-9][0-9]{0,6}"
 _FORMS: Final = {
@@ -73,6 +80,11 @@ def problems(values: Mapping[str, Any]) -> Iterator[str]:
         yield f"{CIPHER} is {options[CIPHER]}; give the secret {PASSPHRASE} with a cipher, and only then"
 
 
+def verdicts(change: Change) -> Iterator[Verdict]:
+    """Report backups that are unencrypted by omission."""
+    is_encrypted = has_passphrase(change.new.items("BackupSecrets"))
+    return unchosen_encryption(change, "mariadb setup-backups", is_encrypted=is_encrypted)
+
+
 def _pairs(values: Mapping[str, Any], name: str) -> dict[str, str]:
-    parts = (entry.partition("=") for entry in values.get(name) or () if entry.strip())
-    return {key.strip(): value.strip() for key, _, value in parts}
+    return dict(pairs_in(entry for entry in values.get(name) or () if entry.strip()))

@@ -11,6 +11,7 @@ import secrets
 from collections.abc import Iterator
 from typing import Final
 
+from clussvc.model.resources.backup_options import PASSPHRASE
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.backup.files import (
@@ -20,7 +21,7 @@ from clussvc.resources.types.mariadb.backup.files import (
     require_stream,
     write_record,
 )
-from clussvc.resources.types.mariadb.backup.options import PASSPHRASE, Options
+from clussvc.resources.types.mariadb.backup.options import Options
 from clussvc.resources.types.mariadb.backup.records import Backup, Restore, Segment, Stanza, Timeline
 from clussvc.resources.types.mariadb.server.layout import sync_path
 

@@ -6,7 +6,12 @@ console_actions(
     "Backups",
     Action("Back up now", "mariadb backup"),
     Action("List backups", "mariadb backups", values={}),
-    Action("Set up backups", "mariadb setup-backups", ["repository", "full", "incremental", "keep"], rare=True),
+    Action(
+        "Set up backups",
+        "mariadb setup-backups",
+        ["repository", "secret-file", "unencrypted", "full", "incremental", "keep"],
+        rare=True,
+    ),
     Action(
         "Restore into a new group",
         "mariadb restore",

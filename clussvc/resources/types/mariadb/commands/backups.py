@@ -57,7 +57,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
 @change("mariadb setup-backups")
 @argument("group", kinds.GROUP)
 @repository_options
-@shared.schedule_options
+@shared.setup_options
 @flag("--off", "Stop archiving and backups. The repository is kept.")
 def setup_backups(session: Session, group: str, off: bool, **given: Any) -> Screen:
     """Set up or change archiving and scheduled backups, and take a backup.

@@ -10,7 +10,12 @@ from clussvc.replication.operations import groups
 from clussvc.replication.operations.database import backup_node
 from clussvc.replication.operations.replica_set import failure
 from clussvc.replication.operations.reports import dismissing, set_outcome
-from clussvc.replication.operations.repository import finished_backup, location_of, repository_changes
+from clussvc.replication.operations.repository import (
+    finished_backup,
+    location_of,
+    repository_changes,
+    require_encryption_choice,
+)
 from clussvc.replication.restore_tests.values import LEVEL, default_restore_tests
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations.database import Database
@@ -29,6 +34,7 @@ def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
     database.require_level()
     database.lock(cluster)
     changes = _changes(database, given)
+    require_encryption_choice(database.properties(), changes, unencrypted=given["unencrypted"])
     server = database.job(backup_node(database), "backup.check_setup", changes=changes)
     risks = _risks(database, changes, is_used=server["is_used"])
     return Plan(
@@ -47,7 +53,8 @@ def _changes(database: Database, given: Mapping[str, Any]) -> dict[str, Any]:
     if given["keep"] is not None:
         options.append(f"repo1-retention-full={given['keep']}")
     schedules = {name: given[key] for key, name in _SCHEDULES.items() if given[key]}
-    return schedules | repository_changes(database.group, database.properties(), {**given, "options": options})
+    given = {**given, "options": options}
+    return schedules | repository_changes(database.group, database.properties(), given, "aes-256-gcm")
 
 
 def _risks(database: Database, changes: Mapping[str, Any], *, is_used: bool) -> list[str]:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.plugin import masking
+from clussvc.plugin.paths import remember_secret_files
 from clussvc.plugin.replication import ReplicationTls
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.server import engines, settings
@@ -63,6 +64,7 @@ class Server:
 
     def __init__(self, resource: Resource, layout: Layout, on_exit: Callable[[], None], *, truncate: bool) -> None:
         """Start the server. With ``truncate``, its crash recovery drops the transactions that it had not committed."""
+        remember_secret_files(resource, layout.certificate, layout.folder / "backup.cnf", layout.folder / "start.sql")
         install_certificate(resource, layout)
         write_files(layout)
         self.tls = settings.tls_of(layout, has_certificate=layout.certificate.exists())

@@ -6,7 +6,12 @@ console_actions(
     "Backups",
     Action("Back up now", "postgresql backup"),
     Action("List backups", "postgresql backups", values={}),
-    Action("Set up backups", "postgresql setup-backups", ["repository", "full", "incremental", "keep"], rare=True),
+    Action(
+        "Set up backups",
+        "postgresql setup-backups",
+        ["repository", "secret-file", "unencrypted", "full", "incremental", "keep"],
+        rare=True,
+    ),
     Action(
         "Restore into a new group",
         "postgresql restore",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from clussvc.replication.commands import procedure
-from clussvc.replication.commands.backups import as_arguments, list_backups, schedule_options, take_backup, turn_off
+from clussvc.replication.commands.backups import as_arguments, list_backups, setup_options, take_backup, turn_off
 from clussvc.replication.operations.database import backup_node
 from clussvc.replication.operations.replica_set import failure
 from clussvc.replication.operations.repository import BACKUP_TYPES, other_repository
@@ -21,7 +21,7 @@ from cluster_cli.session import Session, UsageError
 @change("postgresql setup-backups")
 @argument("group", GROUP)
 @repository_options
-@schedule_options
+@setup_options
 @option("--command", TEXT, "Take backups with this shell command instead of pgBackRest.")
 @option("--archive-command", TEXT, "The archive_command that goes with --command.")
 @flag("--off", "Stop archiving and backups. The repository is kept.")

@@ -34,6 +34,7 @@ def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
     database = lock_database(cluster, given["group"])
     present, group = database.properties(), database.group
     changes = _changes(group, present, given)
+    repository.require_encryption_choice(present, changes, unencrypted=given["unencrypted"])
     wanted = {**present, **changes}
     server = database.job(backup_node(database), "backup.check_setup", changes=changes)
     archives = bool(wanted.get("BackupStanza") or wanted.get("BackupArchiveCommand"))

@@ -49,22 +49,21 @@ function downloadCard(title, { text, role = "read-only", inputs, label, request 
 
 function backupCard(fileName) {
   const [passphrase, again] = [passphraseInput(), passphraseInput()];
+  const unencrypted = h("input");
   return downloadCard("Backup", {
     text: "The configuration with all keys and passwords, from which the cluster can be rebuilt. It does not contain the data of your services.",
     role: "administrator",
     inputs: [
-      field(
-        "Passphrase",
-        passphrase,
-        "Encrypts the backup. Without one, anyone who has the file has the cluster's keys.",
-      ),
+      field("Passphrase", passphrase, "Encrypts the backup. A restore needs it."),
       field("Repeat the passphrase", again),
+      checkbox("Do not encrypt", unencrypted, "Anyone who has the file then has the cluster's keys."),
     ],
     label: "Download backup",
     request() {
       if (passphrase.value !== again.value) throw new Error("The two passphrases differ. Type them again.");
       const name = fileName("backup", passphrase.value ? "zip.age" : "zip");
-      return command("config backup", { file: { name }, "passphrase-file": passphraseFile(passphrase) });
+      const encryption = { "passphrase-file": passphraseFile(passphrase), unencrypted: unencrypted.checked };
+      return command("config backup", { file: { name }, ...encryption });
     },
   });
 }
