@@ -14,6 +14,7 @@ from clussvc.diagnostics.status.report import group_report
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import NodeDown
 from clussvc.groups.replica_users import reads_delayed_replica
+from clussvc.groups.server_identity import server_identity
 from clussvc.metrics.replication import replication_families
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import HealthFault, ResourceState
@@ -180,3 +181,11 @@ def test_creation_says_that_one_of_two_nodes_commits_alone(access, cluster, tmp_
     result = runner.invoke(main, ["group", "create", "SQL", "--template", template, "address=192.0.2.50/24"])
 
     assert (0, nodes == 2) == (result.exit_code, "commits alone" in result.output), result.output
+
+
+def test_a_replicas_certificate_names_its_node_and_the_addresses_of_writers_and_readers(config):
+    replica = next(resource for resource in config.resources.values() if resource.instance_of is not None)
+
+    identity = server_identity(config, replica, 2)
+
+    assert ("node2", *config.nodes[2].addresses, "192.0.2.50", "192.0.2.51") == identity.hosts

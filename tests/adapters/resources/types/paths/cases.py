@@ -10,6 +10,7 @@ import pytest
 
 from clussvc.model.monitor_messages import CheckpointSpec, ProviderSpec
 from clussvc.model.programs.task_runs import BEGUN
+from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import built_in_type
 from clussvc.resources.types.vm.virtual_machine import QEMU
@@ -90,7 +91,9 @@ def postgresql(site):
 
 def replicated(site, replica_type, primary_type, **values):
     replica = resource(site, replica_type, Folder=f"{site.disk}/home/db", Password=PASSWORD, **values)
-    replica = replace(replica, group="replicas", group_name="replicas", base_name=replica.name, copies=1, providers=())
+    identity = ServerIdentity(service=replica.name, hosts=(FIRST,), peers_have_certificates=True)
+    replica = replace(replica, group="replicas", group_name="replicas", base_name=replica.name, copies=1)
+    replica = replace(replica, providers=(identity.entry(),))
     return [replica, resource(site, primary_type, upon=[replica], Of=replica.name, Initialize=1)]
 
 

@@ -61,6 +61,13 @@ class Trace:
         return traced
 
 
+def issue_without_a_node(_monitor, identity):
+    from clussvc.comms.key_ring import KeyRing
+    from clussvc.service.pki.server_certificates import server_certificate
+
+    return server_certificate(KeyRing("", {"heartbeat.key": bytes(16), "other.key": b"", "former.key": b""}), identity)
+
+
 if __name__ == "__main__":
     trace = Trace(sys.argv[1])
     sys.addaudithook(trace.audit)
@@ -68,8 +75,10 @@ if __name__ == "__main__":
         setattr(os, function_name, trace.with_paths(getattr(os, function_name)))
     # The monitor wraps os.open too, and must find ours when it is imported.
     from clussvc.monitor.entry_points import EntryPoints
+    from clussvc.monitor.runner import ResourceMonitor
     from clussvc.service.monitor_main import main
 
     EntryPoints.poll = trace.with_calls(EntryPoints.poll)
     EntryPoints.close = trace.with_calls(EntryPoints.close)
+    ResourceMonitor.server_certificate = issue_without_a_node
     sys.exit(main(sys.argv[2:]))
