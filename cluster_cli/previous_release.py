@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.api.requests import Change, declaration_of
-from clussvc.model.risks import Risk, RiskKind, kind_of_caution
+from clussvc.model.security.risks import Risk, RiskKind, kind_of_caution
 
 
 def risks_of(client: ClusterClient, change: Change) -> list[Risk]:

@@ -16,7 +16,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import GUARD_LEVEL
 from clussvc.model.reports import Report, needs_level
-from clussvc.model.risks import ALL, Risk, RiskKind, risks_in, risks_report, unaccepted
+from clussvc.model.security.risks import ALL, Risk, RiskKind, risks_in, risks_report, unaccepted
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Cluster, Failed, Outcome
 from clussvc.operations.cluster import WaitState as WaitState

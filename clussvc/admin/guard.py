@@ -22,7 +22,7 @@ from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
-from clussvc.model.risks import Risk
+from clussvc.model.security.risks import Risk
 from clussvc.nlb.farm_state import farms
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.risks import replication_risks

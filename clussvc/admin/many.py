@@ -14,12 +14,12 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 from clussvc.admin.checks.change_effects import problem_notes
-from clussvc.admin.checks.lost_users import lost_user_refusal
+from clussvc.admin.checks.rights.lost_users import lost_user_refusal
+from clussvc.admin.checks.rights.violations import violation_refusal
 from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC, second_user_refusal
 from clussvc.admin.checks.storage.unprotected_disks import consent_refusal
 from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
-from clussvc.admin.violations import violation_refusal
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.api.requests import Change, Plain
 from clussvc.codec import encode_proposal
@@ -47,7 +47,7 @@ from clussvc.model.messages import Flag, Message, without_outcome
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
-from clussvc.model.risks import Risk
+from clussvc.model.security.risks import Risk
 from clussvc.model.security.secrets import masked_text
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.checkpoints import FORMER_TOPIC

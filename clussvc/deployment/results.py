@@ -8,7 +8,7 @@ from clussvc.api.requests import Encoded
 from clussvc.api.results.history import ChangedValue
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.deployment.values import Hook
-from clussvc.model.risks import Risk
+from clussvc.model.security.risks import Risk
 
 Outcome = Literal["running", "succeeded", "rolled-back", "cancelled", "failed", "applied"]
 

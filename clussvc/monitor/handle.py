@@ -172,8 +172,7 @@ class ResourceHandle:
         """Whether this handle has ever started or taken over a process."""
         self._origin = ResourceOrigin(cgroups, spec.resource)
         self._permit: int | None = None
-        self._run = 0
-        self._printed_before_run = 0
+        self._run = self._printed_before_run = 0
         self.exited_in_run = -1
         """The number of the latest run in which an essential process exited or crashed, and was not killed."""
         self._checkpoint: int | None = None

@@ -11,7 +11,7 @@ from typing import Any, Concatenate
 from clussvc import api
 from clussvc.api.requests import Change, P, StartType
 from clussvc.model.operations import Lock
-from clussvc.model.risks import Risk
+from clussvc.model.security.risks import Risk
 from clussvc.operations.cluster import Cluster, Connection, Failed
 from clussvc.operations.run import Run
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc.api.requests import Plain, StartType, encoded, plain
 from clussvc.model.messages import Message
 from clussvc.model.operations import Lock, Operation, PlannedStep, Progress
-from clussvc.model.risks import ALL, Risk, RiskKind, risk_refusal
+from clussvc.model.security.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.operations.arguments import pack, pack_for_log, public, redactor_of, require_size
 from clussvc.operations.cluster import Connection, Failed
 from clussvc.operations.kind import Plan, Planner, kind_of

@@ -10,7 +10,7 @@ from typing import Any, Final
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
 from clussvc.model.messages import Message
-from clussvc.model.risks import Risk
+from clussvc.model.security.risks import Risk
 from clussvc.model.security.secrets import MASK
 from cluster_cli.commands import preview
 from cluster_cli.commands.administration import configuration

@@ -11,7 +11,7 @@ from clussvc.model.levels import LEVEL_MAX
 from tests.cli import fake_access
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
-from tests.cli.test_confirmations import CANCELLED, answer
+from tests.cli.risks.test_confirmations import CANCELLED, answer
 
 __all__ = ["answer", "cluster"]
 

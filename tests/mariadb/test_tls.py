@@ -3,8 +3,8 @@
 import json
 import subprocess
 
-from tests.lab.wiretap import wiretap
 from tests.mariadb.support import ADDRESS, FOLDER
+from tests.postgresql.wiretap import wiretap
 from tests.waiting import wait_until
 
 MARKER = "the record of a customer"

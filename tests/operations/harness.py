@@ -62,7 +62,7 @@ class World:
         self.access = access or FakeAccess()
         self.access.runs_operations = False
 
-    def send(self, request, *, role=Role.ADMINISTRATOR, who="ann", request_id=None, accept=("all",)):
+    def send(self, request, *, role=Role.ADMINISTRATOR, who="ann", request_id=None, accept=()):
         """Send any request to its handler, and return the result. Raises Failed."""
         connection = HandlerConnection(self.access, Caller(who=who, role=role), HANDLERS)
         first = () if isinstance(request, Query) else (request_id or os.urandom(8).hex(),)
@@ -186,7 +186,7 @@ def run_with_fault(scenario, fault=None, point=-1):
         if (is_before or driver._operation.ended) and next(points) == point:
             fault(world, driver)
 
-    row = world.finish(world.send(world.start())["number"], at_point)
+    row = world.finish(world.send(world.start(), accept=["all"])["number"], at_point)
 
     assert not world.violation
     assert row["status"] in (("succeeded", "cancelled") if fault is cancel else ("succeeded",)), row

@@ -8,8 +8,8 @@ import pytest
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
-from tests.lab.wiretap import wiretap
 from tests.postgresql.support import await_result, roles, run, shared_directory, shell, sql
+from tests.postgresql.wiretap import wiretap
 from tests.waiting import wait_until
 
 MARKER = "the record of a customer"

@@ -10,8 +10,8 @@ from cluster_cli.lab.lab import PREFIX, REPOSITORY, Lab, Node
 from tests.cluster.consistent import ConsistentCluster
 from tests.lab import replicated_database as postgresql
 from tests.lab.commit_client import PROGRAMS
-from tests.lab.wiretap import wiretap
 from tests.mariadb import support as mariadb
+from tests.postgresql.wiretap import wiretap
 from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 from tests.releases.test_rolling_upgrade import replace_release
 from tests.waiting import wait_until

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from clussvc.model.resources.replicas import describe_position
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.service_log.lines import format_time
 
 if TYPE_CHECKING:

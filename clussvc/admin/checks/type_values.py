@@ -34,8 +34,8 @@ from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration, check_kinds, complete_private
 from clussvc.model.resources.traits import Capability
-from clussvc.model.risks import Risk, RiskKind
 from clussvc.model.security.redaction import without_secrets
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.strictness import creation_notes
 from clussvc.resource_manager.hooks.calls import HookCall, NoAnswer

@@ -12,7 +12,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Flag, Suggestion
 from clussvc.model.reports import Report
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.voting.witness import WITNESS_DOUBTFUL, WITNESS_PATH_LENGTH_MAX, Witness
 from clussvc.model.voting.witness_url import daemon_client_name, is_store_url, parse_store_url
 from clussvc.ports import ClusterAccess

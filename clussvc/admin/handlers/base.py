@@ -85,10 +85,10 @@ from clussvc.model.messages import Message, Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.model.security.api_tokens import find_token
 from clussvc.model.security.certificate_expiry import has_expired
 from clussvc.model.security.redaction import USER_TEXT
+from clussvc.model.security.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.text import sanitize
 from clussvc.ports import ClusterAccess

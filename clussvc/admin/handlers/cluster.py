@@ -70,7 +70,7 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.cluster_address import ADDRESS_LEVEL, cluster_hosts, parse_cluster_address
 from clussvc.model.resources.starts import STARTS_LEVEL
-from clussvc.model.risks import Risk, RiskKind, forced_quorum_risk
+from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView

@@ -29,7 +29,7 @@ from clussvc.model.ids import RequestId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
-from clussvc.model.risks import ALL, Risk, RiskKind
+from clussvc.model.security.risks import ALL, Risk, RiskKind
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import CapacityRow

@@ -35,7 +35,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_operation
 from clussvc.model.reports import Report, needs_level
-from clussvc.model.risks import ALL, NEEDS_FORCE, Risk, RiskKind
+from clussvc.model.security.risks import ALL, NEEDS_FORCE, Risk, RiskKind
 from clussvc.operations.leftovers import abandoned_progress, leftovers_of
 from clussvc.operations.rows import operation_row, required_role
 from clussvc.ports import ClusterAccess

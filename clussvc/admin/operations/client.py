@@ -18,7 +18,7 @@ from clussvc.admin.endpoints import RECONNECT_S
 from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
 from clussvc.model.operations import OPERATIONS_LEVEL
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.operations import planning
 from clussvc.operations.arguments import PACKED_BYTES_MAX, pack
 from clussvc.operations.cluster import Failed

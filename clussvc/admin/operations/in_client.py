@@ -19,7 +19,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Operation, Progress
-from clussvc.model.risks import ALL
+from clussvc.model.security.risks import ALL
 from clussvc.operations.cluster import Failed
 from clussvc.operations.runner import run_to_end
 from clussvc.packages.scope import job_only_reads

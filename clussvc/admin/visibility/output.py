@@ -10,12 +10,11 @@ from typing import Any, Final
 
 from clussvc.admin.views.stored_output import TextRewriter, without_printed_secrets
 from clussvc.admin.visibility.limited import LimitedAccess
-from clussvc.compat.replica_status import IS_PRIMARY
+from clussvc.compat.stored_output import UNREADY_EVENT, event_without_output, stored_text_without_output
 from clussvc.model.config import Config
 from clussvc.model.operations import FINISHED_KEPT, RUNNING_MAX, Operation
 from clussvc.model.outages.retention import Retained
-from clussvc.model.records import EVERYTHING, HistoryEntry, Record, Selection
-from clussvc.model.resources.failures import naming_node, root_cause
+from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 from clussvc.model.security.quoted_output import WITHHELD, without_nested_output, without_output
 from clussvc.model.security.redaction import STRUCTURAL_FIELDS
 from clussvc.model.service_log.lines import parse_log_lines
@@ -39,8 +38,6 @@ _TOPICS_WITHOUT_OUTPUT: Final = frozenset(
 """The node queries whose replies quote no resource. Every text in the reply to any other is cut."""
 _NODE_LOG_EVENTS: Final = ("cluster.", "coordinator.", "interface.", "network.", "node.", "quorum.", "service.")
 _LOG_FIELDS: Final = STRUCTURAL_FIELDS | {"object", "group", "resource", "node"}
-_UNREADY_EVENT: Final = "node.unready"
-_PLACEMENT_EVENTS: Final = ("group.placed", "group.moved")
 
 
 class AccessWithoutOutput(LimitedAccess):
@@ -72,11 +69,6 @@ class AccessWithoutOutput(LimitedAccess):
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.whole, name)
-
-
-def stored_text_without_output(text: str) -> str:
-    """Cut a text of the configuration. The status of a primary has marks, but only the cluster's words."""
-    return text if text.startswith(IS_PRIMARY) else without_output(text)
 
 
 class _Configs:
@@ -141,33 +133,6 @@ def view_without_output(view: LiveView, kept: Collection[str] = ()) -> LiveView:
     return replace(view, resources=resources, held=held)
 
 
-def event_without_output(record: Record) -> Record:
-    """Return the event without quoted output."""
-    if not _may_quote(record):
-        return record
-    because = without_output(record.because)
-    if record.name == "resource.failed":  # Its message has lost the words before the root cause, with their marks.
-        subject, _, cause = record.message.removesuffix(".").partition(": ")
-        if cause not in because:
-            cause = naming_node(root_cause(because), record.node)
-        return replace(record, message=f"{subject}: {cause}.", because=because)
-    return replace(record, message=without_output(record.message, _start_of_reason(record)), because=because)
-
-
-def _start_of_reason(record: Record) -> int:
-    """Return where the reason begins in the message if only the cluster's own words precede it, and otherwise 0."""
-    start = max(record.message.find(record.because.rstrip(".")), 0)
-    subject = record.message[:start].removesuffix(": ")
-    return start if record.name == "group.failover_wanted" or without_output(subject) == subject else 0
-
-
-def _may_quote(record: Record) -> bool:
-    if record.name.startswith("operation.") or record.name in (_UNREADY_EVENT, *_PLACEMENT_EVENTS):
-        return True
-    is_change = bool(record.author.who) or record.name.endswith((".properties", ".moved"))
-    return record.kind in ("group", "resource") and not is_change and not record.name.startswith("history.")
-
-
 def _reply_without_output(topic: str, reply: Mapping[str, Any]) -> Mapping[str, Any]:
     if "silent" in reply:
         return reply
@@ -184,7 +149,7 @@ def _log_line(text: str) -> str:
     line = next(parse_log_lines("", {"lines": [text], "ahead_ms": 0}), None)
     if line is None:
         return ""
-    if line.event.startswith(_NODE_LOG_EVENTS) and line.event != _UNREADY_EVENT:
+    if line.event.startswith(_NODE_LOG_EVENTS) and line.event != UNREADY_EVENT:
         return text
     fields = {name: value for name, value in line.fields.items() if name in _LOG_FIELDS}
     fields["message"] = f"{line.event} {WITHHELD}"

@@ -11,10 +11,11 @@ from clussvc.admin.checks.deploy_tokens import denial
 from clussvc.admin.roles import Caller
 from clussvc.admin.views.stored_output import without_printed_secrets
 from clussvc.admin.visibility.limited import LimitedAccess
-from clussvc.admin.visibility.output import event_without_output, view_without_output
+from clussvc.admin.visibility.output import view_without_output
 from clussvc.admin.visibility.scope import Scope, scope_of
 from clussvc.admin.visibility.token_config import config_for_token
 from clussvc.admin.wire import POLL_EVENTS_MAX
+from clussvc.compat.stored_output import event_without_output
 from clussvc.global_update.updates import Batch, Update
 from clussvc.model.config import INSTANCE_SIGN, Config, Group
 from clussvc.model.errors import ClusterError

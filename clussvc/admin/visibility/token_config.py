@@ -11,8 +11,9 @@ from typing import Final
 from clussvc.admin.checks.deploy_tokens import cancel_refusal, locked_groups
 from clussvc.admin.roles import Caller
 from clussvc.admin.views.stored_output import with_texts
-from clussvc.admin.visibility.output import OUTPUT_FIELDS, stored_text_without_output
+from clussvc.admin.visibility.output import OUTPUT_FIELDS
 from clussvc.admin.visibility.scope import Scope
+from clussvc.compat.stored_output import stored_text_without_output
 from clussvc.groups.reporting.waits import PartialConfig, Wait, planned_waits
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId

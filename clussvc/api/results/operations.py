@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Literal, NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
-from clussvc.model.risks import Risk
+from clussvc.model.security.risks import Risk
 
 
 class OperationError(TypedDict):

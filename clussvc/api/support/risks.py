@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.risks import RiskKind
+from clussvc.model.security.risks import RiskKind
 
 Risks = tuple[RiskKind, ...]
 

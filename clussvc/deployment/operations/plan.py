@@ -14,7 +14,7 @@ from clussvc.deployment.operations.state import DEPLOYMENT, DeploymentState, not
 from clussvc.deployment.requests import EDITS_LEVEL
 from clussvc.deployment.values import Hook
 from clussvc.model.reports import needs_level
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Action, Plan, Planner

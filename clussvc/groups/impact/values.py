@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from clussvc.model.risks import Risk, kind_of_caution
+from clussvc.model.security.risks import Risk, kind_of_caution
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.operations import waits
 from clussvc.operations.cluster import Aborted, Cluster, Failed, Outcome, WaitState
 from clussvc.operations.deletion_order import dependents_first, require_no_dependents

@@ -118,7 +118,7 @@ def _how_to_continue(patch: PatchRun) -> str:
     options = []
     for name, text in patch.arguments.settings.items():
         options += [option_of(name), text]
-    if patch.arguments.force or patch.state.accepted:
+    if patch.state.accepted:
         options.append("--force")
     has_secret = any(patch.run.clean(option) != option for option in options)
     is_whole_cluster = len(left) == len(rows) and not patch.arguments.nodes

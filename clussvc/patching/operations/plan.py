@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.compat.win32 import Win32
 from clussvc.model.operations import WHOLE_CLUSTER
 from clussvc.model.reports import needs_level
-from clussvc.model.risks import Risk, kind_of_caution
+from clussvc.model.security.risks import Risk, kind_of_caution
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Plan, Planner
 from clussvc.operations.typed_state import from_json

@@ -34,7 +34,7 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
     if not has_modes(config, primary):
         return {}
     barred = impossible_owners(config, primary)
-    found, distant = {}, _distant_nodes(config, primary)
+    found, distant = {}, distant_nodes(config, primary)
     for node in config.nodes:
         options = node_options(config, primary, node)
         if options.promotion_ban:
@@ -48,7 +48,7 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
     return found
 
 
-def _distant_nodes(config: Config, primary: Resource) -> frozenset[NodeId]:
+def distant_nodes(config: Config, primary: Resource) -> frozenset[NodeId]:
     """Return the nodes outside the primary's site if commits wait only for that site."""
     if not primary.private.get("SameSiteOnly") or primary.private.get("Asynchronous"):
         return frozenset()

@@ -9,9 +9,9 @@ from clussvc.global_update.instances import possible_nodes, primary_resources_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.states import ResourceState
-from clussvc.replication.rules.exclusions import IN_ANOTHER_SITE, exclusions, has_modes
+from clussvc.replication.rules.exclusions import distant_nodes, exclusions, has_modes
 from clussvc.replication.rules.strictness import durability_of
 
 _BACKUP_PROPERTIES: Final = ("BackupStanza", "BackupCommand", "BackupArchiveCommand")
@@ -63,7 +63,7 @@ def _mode_risks(before: Config, after: Config, old: Resource, new: Resource) -> 
             f" available: {len(_successors(after, new) & {*new.in_step})}."
         )
         yield Risk.of(RiskKind.STOPS_SERVICE, "commits-blocked", text)
-    elif _has_distant_replicas(after, new) and not _has_distant_replicas(before, old):
+    elif distant_nodes(after, new) and not distant_nodes(before, old):
         text = f"With SameSiteOnly, the other site takes {group} over only by force, which can lose commits."
         yield Risk.of(RiskKind.WEAKENS_PROTECTION, "same-site-only", text)
     elif _successors(before, old) and not _successors(after, new):
@@ -81,7 +81,3 @@ def _successors(config: Config, primary: Resource) -> set[NodeId]:
 def _blocks_commits(config: Config, primary: Resource) -> bool:
     in_sync = _successors(config, primary) & {*primary.in_step}
     return primary.state is ResourceState.ONLINE and len(in_sync) < durability_of(config, primary).minimum
-
-
-def _has_distant_replicas(config: Config, primary: Resource) -> bool:
-    return IN_ANOTHER_SITE in exclusions(config, primary).values()

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from clussvc.model.messages import Message
-from clussvc.model.risks import RiskKind
+from clussvc.model.security.risks import RiskKind
 from clussvc.model.suggestions import Action, Advice, Suggestion
 
 

@@ -22,7 +22,7 @@ from clussvc.model.messages import without_outcome
 from clussvc.model.reports import Report
 from clussvc.model.resources.ocf_agents import NO_VALIDATION
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
-from clussvc.model.risks import Risk, RiskKind
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.user_input.text import read_text
 from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination

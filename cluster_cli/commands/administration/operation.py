@@ -14,7 +14,7 @@ from clussvc.api.requests import Change, Start
 from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import SUPERSEDED
-from clussvc.model.risks import ALL
+from clussvc.model.security.risks import ALL
 from cluster_cli.commands import preview
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import SECONDS, Number

@@ -4,7 +4,7 @@ import pytest
 
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, cluster
-from tests.cli.test_confirmations import FAILED
+from tests.cli.risks.test_confirmations import FAILED
 
 __all__ = ["cluster"]
 

@@ -30,7 +30,7 @@ def test_only_a_local_administrator_can_call_on_behalf_of_others(caller):
 
 @pytest.mark.parametrize(
     ("line", "cluster", "thing"),
-    [("LOG node", "LOG", "node"), ("LOG /quorum", "LOG", "cluster"), ("log /node:A", None, "log")],
+    [("/cluster:LOG node", "LOG", "node"), ("/cluster:LOG /quorum", "LOG", "cluster"), ("log /node:A", None, "log")],
 )
 def test_a_cluster_may_have_the_name_of_a_newer_object(line, cluster, thing):
     assert (parse(line.split()).cluster, parse(line.split()).object) == (cluster, thing)

@@ -10,7 +10,7 @@ from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_
 from clussvc.service.queries.node_query import NodeQueries
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
-from tests.cli.test_confirmations import run, running
+from tests.cli.risks.test_confirmations import run, running
 
 __all__ = ["cluster", "running"]
 

@@ -8,7 +8,7 @@ from typing import Final
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.durability import node_entries
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.risks import RiskKind
+from clussvc.model.security.risks import RiskKind
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.hooks.results import HostServer, Verdict
 from clussvc.resource_manager.hooks.views import Change, ResourceView, Values

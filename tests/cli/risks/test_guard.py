@@ -15,7 +15,7 @@ from clussvc.admin.roles import Role
 from clussvc.api.requests import ChangeType, QueryType, Start, StartType
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.signatures import argument_types
-from clussvc.model.risks import RiskKind
+from clussvc.model.security.risks import RiskKind
 from cluster_cli.http_api.routes import routes
 from cluster_cli.main import execute
 from cluster_cli.routing import run_linux_style
@@ -266,3 +266,11 @@ def test_a_harmless_change_is_not_simulated(world, monkeypatch):
 def test_a_role_is_checked_before_the_risks(world):
     world.http = world.server.with_token(Role.READ_ONLY.word)
     assert world.http.post("node/stop", {"name": "NODE2"}).error == (403, "access-denied")
+
+
+@pytest.mark.parametrize("line", ["node stop NODE2", "node confirm-down NODE2", "group delete WEB"])
+def test_a_command_stands_in_for_the_guard_that_the_previous_release_lacks(world, monkeypatch, line):
+    monkeypatch.setattr("clussvc.admin.handlers.base.Handler.guard_refusal", lambda handler, update: None)
+    monkeypatch.setattr("clussvc.admin.handlers.cluster.LEVEL_MAX", 4)
+    assert world.linux(line)[0] == NEEDS_FORCE
+    assert world.is_unchanged

@@ -1,4 +1,4 @@
-"""What TLS costs the replicated databases in commits per second: ``python -m benchmarks.database_tls``.
+"""What TLS costs the replicated databases in commits per second: ``python -m benchmarks.mariadb.tls``.
 
 Two clusters of three nodes run the same database, one with the defaults and one with ``ssl=off``. They take turns of
 about a second, in a rotating order. Each commit inserts one row of 200 bytes. A ratio is the median over the rounds of
@@ -103,7 +103,7 @@ def _compare(name: str, plain: Turn, encrypted: Callable[..., float], rounds: in
 
 def main() -> None:
     """Print the table."""
-    parser = argparse.ArgumentParser(prog="database_tls", description="Measure the commit rate with and without TLS.")
+    parser = argparse.ArgumentParser(prog="tls", description="Measure the commit rate with and without TLS.")
     parser.add_argument("--rounds", type=int, default=6, metavar="N", help="per row (default: %(default)s)")
     rounds = parser.parse_args().rounds
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
