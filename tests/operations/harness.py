@@ -58,15 +58,18 @@ def _prepared(prepare):
 class World:
     """A fake cluster whose operations run only when a test drives them."""
 
+    accepts = ("all",)
+    """The risks that its requests accept. Most tests are about the steps after the start."""
+
     def __init__(self, access=None):
         self.access = access or FakeAccess()
         self.access.runs_operations = False
 
-    def send(self, request, *, role=Role.ADMINISTRATOR, who="ann", request_id=None, accept=()):
+    def send(self, request, *, role=Role.ADMINISTRATOR, who="ann", request_id=None, accept=None):
         """Send any request to its handler, and return the result. Raises Failed."""
         connection = HandlerConnection(self.access, Caller(who=who, role=role), HANDLERS)
         first = () if isinstance(request, Query) else (request_id or os.urandom(8).hex(),)
-        consent = {"accept": accept} if first else {}
+        consent = {"accept": self.accepts if accept is None else accept} if first else {}
         return connection._invoke(request, (*first, *request.args), request.kwargs | consent)
 
     def events(self, name):
@@ -186,7 +189,7 @@ def run_with_fault(scenario, fault=None, point=-1):
         if (is_before or driver._operation.ended) and next(points) == point:
             fault(world, driver)
 
-    row = world.finish(world.send(world.start(), accept=["all"])["number"], at_point)
+    row = world.finish(world.send(world.start())["number"], at_point)
 
     assert not world.violation
     assert row["status"] in (("succeeded", "cancelled") if fault is cancel else ("succeeded",)), row

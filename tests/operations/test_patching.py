@@ -63,7 +63,7 @@ def moves(rows):
 
 def refusal(world, request, **options):
     with pytest.raises(Failed) as refused:
-        world.send(request, **options)
+        world.send(request, accept=(), **options)
     return refused.value
 
 

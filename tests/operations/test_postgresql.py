@@ -145,7 +145,7 @@ def test_a_replica_that_does_not_leave_the_synchronous_set_is_started_with_its_d
 @pytest.mark.parametrize(("waits", "status"), [(True, "succeeded"), (False, "rolled-back")])
 def test_a_promotion_without_force_must_see_the_source_shut_down(waits, status):
     world = Promotion()
-    world.is_quiet = not waits
+    world.is_quiet, world.accepts = not waits, ()
 
     assert world.run(postgresql_requests.promote("DR", waits))["status"] == status
     assert bool(world.value("Standby", "DR")) != waits

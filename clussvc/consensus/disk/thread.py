@@ -130,8 +130,7 @@ class DiskLogThread:
         self._wake = threading.Condition()
         self._calls: deque[Callable[[int], None]] = deque()
         self._inbox_bytes = 0
-        self._stopping = False
-        self._giving_back = False
+        self._stopping = self._giving_back = False
         self._free = threading.Event()
         self._free.set()
         self._reported_leader: tuple[int | None, bool] = (None, False)

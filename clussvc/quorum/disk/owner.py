@@ -93,8 +93,7 @@ class DiskOwner:
         self._lease = lease
         self._applied = applied_log
         self._followers = followers
-        self._tracker = tracker
-        self._out = out
+        self._tracker, self._out = tracker, out
         self._block = block
         self._slots = SlotAccess(
             node,

@@ -316,7 +316,7 @@ def preview(world, start, role=Role.READ_ONLY):
         api.deployment.apply({"groups": {"OTHER": {"Resources": {"Ledger": app()}}}}),
         api.deployment.apply(web(more={"App": app(CommandLine="/v2")})),
         api.deployment.set_properties("Ledger", [], [assigned("CommandLine", "/v2")]),
-        api.deployment.roll_back("OTHER"),
+        api.deployment.roll_back("OTHER", restore_secrets=True),
     ],
 )
 def test_a_lower_role_gets_the_same_difference_without_the_preflight(world, start):

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.api.support.risks import DATA_LOSS, HARMLESS, LESS_PROTECTION, OUTAGE
-from clussvc.plugin.requests import ApiObject, Change, OperationRow, Role
+from clussvc.plugin.requests import DATA_LOSS, HARMLESS, LESS_PROTECTION, OUTAGE, ApiObject, Change, OperationRow, Role
 
 OBJECT: Final = ApiObject("MariaDB")
 
