@@ -52,7 +52,7 @@ def evict(scene: Scene) -> None:
     node, other = scene.target, scene.others[0]
     _run(other, "node", "stop", node.name, "--wait")
     node.wait_service_exit(COMMAND_LIMIT_S)
-    _run(other, "node", "evict", node.name, "--wait")
+    _run(other, "node", "evict", node.name, "--wait", "--force")
     node.clussvc("forcecleanup", *node.paths[:4])
     _join(scene, _run(other, "node", "add", node.name))
 

@@ -6,23 +6,26 @@ before and after. A simulation shows what would stop, move or be lost.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
 from clussvc.admin.checks.type_values import with_changed_values
 from clussvc.admin.impact import consequences
 from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.apply.entry import apply, config_after
+from clussvc.global_update.object_values import config_objects
+from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.updates import Batch, Proposal, Update, flattened
 from clussvc.groups.impact.indirect_stops import may_stop_groups
 from clussvc.groups.impact.values import Impact, with_risks
 from clussvc.groups.reporting.what_if import WhatIf
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Node
-from clussvc.model.ids import RequestId
+from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Report
-from clussvc.model.security.risks import Risk
+from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.nlb.farm_state import farms
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.risks import replication_risks
@@ -40,7 +43,13 @@ _ADDITIONS: Final = (
     updates.ClearFailures,
     updates.SetMaintenanceMode,
 )
-_PROPERTY_CHANGES: Final = (updates.SetGroupProperties, updates.SetResourceProperties, updates.SetNodeProperties)
+_PROPERTY_CHANGES: Final = (
+    updates.SetGroupProperties,
+    updates.SetResourceProperties,
+    updates.SetNodeProperties,
+    updates.SetClusterProperties,
+    updates.SetFenceDeviceProperties,
+)
 
 
 def assess_change(
@@ -76,11 +85,24 @@ def risks_of(
 
 
 def property_risks(config: Config, update: Update) -> list[Risk]:
-    """Return the risks of the private properties that an update changes, apart from those that types name."""
-    parts = [part for part in flattened(update) if isinstance(part, updates.SetResourceProperties) and part.private]
-    if not parts:
-        return []
-    return [*replication_risks(config, with_changed_values(config, Batch(updates=tuple(parts))))]
+    """Return the risks of the properties that an update changes, apart from those that types name."""
+    parts = [part for part in flattened(update) if isinstance(part, _PROPERTY_CHANGES)]
+    private = [part for part in parts if isinstance(part, updates.SetResourceProperties) and part.private]
+    risks = [*replication_risks(config, with_changed_values(config, Batch(updates=tuple(private))))] if private else []
+    if any(name.casefold() == SECRET_PROPERTIES.casefold() for part in parts for name in part.common):
+        risks += _revealed_secrets(config, config_after(config, update, NodeId(0), wall_ms()))
+    return risks
+
+
+def _revealed_secrets(before: Config, after: Config) -> Iterator[Risk]:
+    """Yield a risk for each value that is kept, but no longer marked as secret."""
+    remaining = config_objects(after)
+    for key, old in config_objects(before).items():
+        new = remaining.get(key, old)
+        unmarked = wholly_secret(before, old) - wholly_secret(after, new)
+        for name in sorted(name for name in unmarked if new.private.get(name) == old.private[name]):
+            text = f"The secret {name} of {old.name} would be shown to every role."
+            yield Risk.of(RiskKind.WIDENS_ACCESS, "reveals-secret", text)
 
 
 def _needs_simulation(config: Config, update: Update, *, may_stop: bool) -> bool:

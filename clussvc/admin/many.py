@@ -47,7 +47,7 @@ from clussvc.model.messages import Flag, Message, without_outcome
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
-from clussvc.model.security.risks import Risk
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.security.secrets import masked_text
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.checkpoints import FORMER_TOPIC
@@ -224,7 +224,10 @@ def prepare(
 
 
 def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry_run: DryRun) -> Report | None:
-    """Judge the configuration that a batch produces. A restore is refused only for the quorum disk and users."""
+    """Judge the configuration that a batch produces. A restore is refused only for the quorum disk and users.
+
+    Its other faults are risks.
+    """
     if dry_run.keeps_users and (lost_user := lost_user_refusal(before, after)):
         return lost_user
     conflict = claim_refusal(access, before, after, dry_run.notes, complete=True)
@@ -233,7 +236,7 @@ def _refusal_of_result(access: ClusterAccess, before: Config, after: Config, dry
         refusal = conflict or violation or second_user_refusal(access, before, after, restoring=False)
         return refusal or consent_refusal(access, before, after)
     for refusal in filter(None, (conflict, violation, consent_refusal(access, before, after))):
-        dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
+        dry_run.risks.append(Risk.of(RiskKind.WEAKENS_PROTECTION, refusal.code, without_outcome(refusal.message)))
     return second_user_refusal(access, before, after, restoring=True)
 
 

@@ -6,7 +6,15 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Change
 from clussvc.api.support.arguments import Assigned
-from clussvc.api.support.risks import ANY_RISK, DATA_LOSS, HARMLESS, LESS_PROTECTION, NODE_OUTAGE, WITNESS_RISKS
+from clussvc.api.support.risks import (
+    ANY_RISK,
+    DATA_LOSS,
+    DISCLOSURE,
+    HARMLESS,
+    LESS_PROTECTION,
+    NODE_OUTAGE,
+    WITNESS_RISKS,
+)
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -87,7 +95,7 @@ def shut_down() -> None:
     """Stop all groups cleanly, then the service on every node. Desired states are kept."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
+@OBJECT.change(Role.ADMINISTRATOR, risks=DISCLOSURE)
 def set_properties(assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties. Those in ``reset`` return to their defaults."""
 

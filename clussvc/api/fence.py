@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
-from clussvc.api.support.risks import HARMLESS
+from clussvc.api.support.risks import DISCLOSURE, HARMLESS
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def delete(name: str) -> None:
     """Delete the device."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
+@OBJECT.change(Role.ADMINISTRATOR, risks=DISCLOSURE)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties."""
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
-from clussvc.api.support.risks import HARMLESS, OUTAGE
+from clussvc.api.support.risks import DISCLOSURE, HARMLESS, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -143,7 +143,7 @@ def set_owners(name: str, nodes: list[str]) -> None:
     """Set the preferred owners."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE + DISCLOSURE)
 def set_properties(
     name: str,
     assigned: list[Assigned],

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject
 from clussvc.api.support.arguments import Assigned
-from clussvc.api.support.risks import HARMLESS, NODE_OUTAGE, OUTAGE
+from clussvc.api.support.risks import DISCLOSURE, HARMLESS, LESS_PROTECTION, NODE_OUTAGE, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one node or of all."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE + DISCLOSURE)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties."""
 
@@ -140,12 +140,12 @@ def clear_failures(name: str) -> None:
     """Forget the node's recent pauses, lease losses and crashes, and those that all nodes shared."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE + LESS_PROTECTION)
 def evict(name: str) -> None:
     """Evict a node that is down. The coordinator removes its vote first."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=NODE_OUTAGE + LESS_PROTECTION)
 def replace(name: str) -> None:
     """Evict a node that is down, but keep its settings for the next machine that joins under its name."""
 

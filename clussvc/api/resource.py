@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.api.support.risks import ANY_RISK, DATA_LOSS, HARMLESS, OUTAGE
+from clussvc.api.support.risks import ANY_RISK, DATA_LOSS, DISCLOSURE, HARMLESS, LESS_PROTECTION, OUTAGE
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
@@ -158,12 +158,12 @@ def add_owner(name: str, node: str) -> None:
     """Add a possible owner."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE + LESS_PROTECTION)
 def set_all_owners(name: str, listed: bool = False) -> None:
     """Make all nodes possible owners, including future ones unless ``listed`` is set."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE + LESS_PROTECTION)
 def remove_owner(name: str, node: str) -> None:
     """Remove a possible owner."""
 
@@ -183,7 +183,7 @@ def remove_checkpoints(name: str, paths: list[str], secret: bool = False) -> Non
     """Remove checkpoints. The files on the nodes are kept."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE + DISCLOSURE)
 def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set common properties."""
 

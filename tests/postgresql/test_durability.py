@@ -184,7 +184,7 @@ def test_excluded_nodes_leave_the_synchronous_set(database):
     assert "Move the group" in refusal(database, *configure, primary.name, "--never-promoted")
     assert "no node 'node9'" in refusal(database, "res", "SQL Copy", "/priv", "NeverPromoted=NODE9")
     run(database, "configure-node", other.name, "--never-promoted", "--dry-run")
-    run(database, "configure-node", one.name.lower(), "--never-synchronous")
+    run(database, "configure-node", one.name.lower(), "--never-synchronous", "--force")
     wait_out_of_sync(database, one)
     shown = primary.cluster("postgresql", "durability", "SQL").stdout
     assert "all in-sync replicas\n" in shown and "never synchronous" in shown and "never promoted" not in shown
@@ -203,7 +203,7 @@ def test_excluded_nodes_leave_the_synchronous_set(database):
 
 def test_a_delayed_replica_keeps_its_delay_through_a_switchover(database):
     primary, delayed, other = choose(database, "--all")
-    run(database, "configure-node", delayed.name, "--delay", "12s")
+    run(database, "configure-node", delayed.name, "--delay", "12s", "--force")
     wait_out_of_sync(database, delayed)
     wait_for_result(database, delayed, "show recovery_min_apply_delay", "12s")
     started, begun_s = database.query(delayed, "select pg_postmaster_start_time()"), time.monotonic()

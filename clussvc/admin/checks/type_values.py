@@ -81,10 +81,7 @@ def type_refusal(
             refusal = refusal or timeout_refusal(config, resource, outcome.timeout)
         advice = (verdict for verdict in verdicts if verdict.kind in ("warning", "note"))
         notes += (f"{verdict.sentence(resource.name)} {verdict.remedy}".rstrip() for verdict in advice)
-        risky = (verdict for verdict in verdicts if verdict.kind == "risk")
-        risks += (
-            Risk.of(RiskKind(verdict.risk_kind), verdict.code, verdict.sentence(resource.name)) for verdict in risky
-        )
+        risks += (_as_risk(resource, verdict) for verdict in verdicts if verdict.risk_kind)
         effects = [verdict.text for verdict in verdicts if verdict.kind == "effect"]
         notes += effect_notes(config, resource, remarks, effects)
         notes += creation_notes(config, resource)
@@ -156,6 +153,10 @@ def _note_unchecked(outcome: _Outcome, resource: Resource, reason: str, *, timed
     note = f"The change of resource {resource.name!r} was not checked by its type: {reason}."
     if note not in outcome.notes:
         outcome.notes.append(note)
+
+
+def _as_risk(resource: Resource, verdict: Verdict) -> Risk:
+    return Risk.of(RiskKind(verdict.risk_kind), verdict.code, verdict.sentence(resource.name))
 
 
 def _as_report(resource: Resource, refusal: Verdict) -> Report:

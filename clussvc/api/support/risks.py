@@ -19,4 +19,6 @@ DATA_LOSS: Final[Risks] = (RiskKind.LOSES_DATA,)
 """The risks of a request that can discard data."""
 LESS_PROTECTION: Final[Risks] = (RiskKind.WEAKENS_PROTECTION,)
 """The risks of a request after which a failure does more harm."""
+DISCLOSURE: Final[Risks] = (RiskKind.WIDENS_ACCESS,)
+"""Of a request that can remove the mark of a secret."""
 WITNESS_RISKS: Final[Risks] = (RiskKind.WEAKENS_PROTECTION, RiskKind.LOSES_QUORUM)

@@ -19,11 +19,12 @@ from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.resources.clone_state import newest_attribute
+from clussvc.model.security.risks import NOT_STRICT
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.replication.rules.exclusions import exclusions
 from clussvc.replication.rules.possible_owners import impossible_owners
-from clussvc.replication.rules.strictness import durability_of
+from clussvc.replication.rules.strictness import durability_of, without_strict_mode
 from clussvc.replication.rules.sync_set import keeps_up, last_primary
 
 NAMES_MAX: Final = 10
@@ -176,10 +177,9 @@ def _weaker_commits(before: Config, after: Config, now: Forecast, then: Forecast
         if _blocks_commits(after, primary, then) and not _blocks_commits(before, earlier, now):
             text = f"{primary.name} would acknowledge no commits until another of its replicas runs."
             yield Caution(code="commits-blocked", text=text)
-        is_unset = "Strict" not in primary.private
-        if is_unset and durability_of(before, earlier).strict and not durability_of(after, primary).strict:
-            text = f"{primary.name} would acknowledge commits that only one machine has, while no replica is in sync."
-            yield Caution(code="redundancy-lost", text=text)
+        mode = durability_of(after, primary)
+        if durability_of(before, earlier).strict and not mode.strict and not mode.asynchronous:
+            yield Caution(code=NOT_STRICT, text=without_strict_mode(primary), risky=True)
 
 
 def _blocks_commits(config: Config, primary: Resource, found: Forecast) -> bool:

@@ -69,6 +69,6 @@ def with_risks(impact: Impact, more: Sequence[Risk]) -> Impact:
         if caution.risky
     ]
     added = [Caution(code=risk.code, text=risk.text, risky=True) for risk in dict.fromkeys(more)]
-    warnings = sorted([*added, *impact.warnings], key=lambda caution: not caution.risky)
+    warnings = sorted(dict.fromkeys([*added, *impact.warnings]), key=lambda caution: not caution.risky)
     risks = tuple(dict.fromkeys([*more, *simulated]))
     return replace(impact, warnings=tuple(warnings), risky=bool(risks), risks=risks)

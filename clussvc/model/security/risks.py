@@ -18,6 +18,8 @@ NEEDS_FORCE: Final = "needs-force"
 """The code of the refusal. Its field ``risks`` lists the risks that were not accepted."""
 ALL: Final = "all"
 """Accepts every risk of a request."""
+NOT_STRICT: Final = "not-strict"
+"""The code of the risk that a database leaves strict mode."""
 SENTENCES_MAX: Final = 20
 """A message counts the risks beyond these. Its field ``risks`` is complete."""
 
@@ -63,7 +65,12 @@ class Risk:
 
 def kind_of_caution(code: str) -> RiskKind:
     """Return what a risky warning of an impact puts at stake. Most are about a service that stops."""
-    return {DATA_LOST: RiskKind.LOSES_DATA, "quorum-lost": RiskKind.LOSES_QUORUM}.get(code, RiskKind.STOPS_SERVICE)
+    kinds = {
+        DATA_LOST: RiskKind.LOSES_DATA,
+        "quorum-lost": RiskKind.LOSES_QUORUM,
+        NOT_STRICT: RiskKind.WEAKENS_PROTECTION,
+    }
+    return kinds.get(code, RiskKind.STOPS_SERVICE)
 
 
 def unaccepted(risks: Iterable[Risk], accepted: Collection[str]) -> list[Risk]:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.compat.replica_status import durability_remark
-from clussvc.model.resources.durability import STRICT_NODES_MIN, NodeOptions, node_list
+from clussvc.model.resources.durability import NodeOptions, node_list
 from clussvc.replication.commands.replicas import POLL_INTERVAL_S, Replicas
 from clussvc.replication.operations.replica_set import failure
 from cluster_cli.commands import preview
@@ -140,10 +140,6 @@ def set_node(
     if (never_promoted or delay) and node == replicas.owner:
         raise failure(f"{replicas.group} is on {node}. Move the group to another node first.", "bad-argument")
     after = before | changes
-    left = _candidates(replicas, after)
-    has_two_left = len(left) < len(_candidates(replicas, before)) and len(left) + 1 == STRICT_NODES_MIN - 1
-    if has_two_left and replicas.durability(before).strict and before.get("Strict") is None:
-        session.note(f"{replicas.group} now has two data nodes. If one fails, the other commits alone.")
     replicas.set({name: value or None for name, value in changes.items()})
     if session.whatif:
         return preview.what_if(session)

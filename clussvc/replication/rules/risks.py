@@ -9,10 +9,10 @@ from clussvc.global_update.instances import possible_nodes, primary_resources_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
-from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.security.risks import NOT_STRICT, Risk, RiskKind
 from clussvc.model.states import ResourceState
 from clussvc.replication.rules.exclusions import distant_nodes, exclusions, has_modes
-from clussvc.replication.rules.strictness import durability_of
+from clussvc.replication.rules.strictness import durability_of, without_strict_mode
 
 _BACKUP_PROPERTIES: Final = ("BackupStanza", "BackupCommand", "BackupArchiveCommand")
 """A replica with one of these is backed up."""
@@ -54,9 +54,9 @@ def _mode_risks(before: Config, after: Config, old: Resource, new: Resource) -> 
     if new_mode.asynchronous and not old_mode.asynchronous:
         text = f"With asynchronous replication, a failover of {group} loses acknowledged commits."
         yield Risk.of(RiskKind.WEAKENS_PROTECTION, "asynchronous", text)
-    elif old_mode.strict and not new_mode.strict and old.private.get("Strict") != new.private.get("Strict"):
-        text = f"Without strict mode, commits of {group} are acknowledged even if only the primary has them."
-        yield Risk.of(RiskKind.WEAKENS_PROTECTION, "not-strict", text)
+    elif old_mode.strict and not new_mode.strict:
+        text = without_strict_mode(new)
+        yield Risk.of(RiskKind.WEAKENS_PROTECTION, NOT_STRICT, text)
     if _blocks_commits(after, new) and not _blocks_commits(before, old):
         text = (
             f"Strict mode would block all commits of {group}. Synchronous replicas required: {new_mode.minimum},"

@@ -41,6 +41,11 @@ def durability_of(config: Config, primary: Resource) -> Durability:
     return Durability.of(with_strictness(config, primary, primary.private))
 
 
+def without_strict_mode(primary: Resource) -> str:
+    """Describe the risk of leaving strict mode."""
+    return f"{primary.name} would acknowledge commits that only one machine has, while no replica is in sync."
+
+
 def missing_strict_replicas(config: Config, primary: Resource) -> int:
     """Return how many more replicas must be in sync before an online primary in strict mode acknowledges commits."""
     if not primary.in_step:

@@ -21,6 +21,7 @@ class Verdict:
     remedy: str = ""
     code: str = "bad-property"
     risk_kind: str = ""
+    """The kind of a risk. A refusal that has one becomes a risk in a restore, which waives refusals."""
 
     def sentence(self, resource_name: str) -> str:
         """Return the text as a whole sentence, without the remedy."""

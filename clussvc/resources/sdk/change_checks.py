@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 
 from clussvc.model.security.risks import RiskKind
 from clussvc.resource_manager.hooks.results import Verdict
@@ -12,7 +13,7 @@ from clussvc.resource_manager.hooks.views import Change, Values
 def opening(name: str, reason: str, *, refused: bool = True) -> Verdict:
     """Describe how a change admits someone whom it does not name. If that is not ``refused``, it is a risk."""
     if refused:
-        return Verdict.refusal(name, reason)
+        return replace(Verdict.refusal(name, reason), risk_kind=RiskKind.WIDENS_ACCESS.value)
     return Verdict.risk(name, reason, RiskKind.WIDENS_ACCESS, code="access-widened")
 
 

@@ -204,7 +204,7 @@ CLUSTER = ObjectSpec(
             "create", "addnodes", "startup"
         ),
         modifier("/minimum|min", "With /create: do not search for a quorum disk.").of(
-            "create", excludes=("nodes", "quorumresource")
+            "create", "addnodes", excludes=("nodes", "quorumresource")
         ),
         action(
             "/quorumresource|quorum[:QUORUM]",
@@ -234,7 +234,9 @@ CLUSTER = ObjectSpec(
         modifier("/erase", "With /quorum: overwrite data on the disk, unless it is a resource's.").of(
             "quorumresource", "create"
         ),
-        modifier("/force", "With /witness: accept one that may fail with a node.").of("quorumresource", "create"),
+        modifier("/force", "With /witness: accept one that may fail with a node.").of(
+            "quorumresource", "create", "changepassword"
+        ),
         query("/listnetpriority|listnetpri", "network priorities"),
         action(
             "/setnetpriority|setnetpri:NETWORK[,NETWORK...]",

@@ -274,3 +274,17 @@ def test_a_command_stands_in_for_the_guard_that_the_previous_release_lacks(world
     monkeypatch.setattr("clussvc.admin.handlers.cluster.LEVEL_MAX", 4)
     assert world.linux(line)[0] == NEEDS_FORCE
     assert world.is_unchanged
+
+
+def test_removing_the_mark_of_a_secret_is_refused(world):
+    world.must("group set WEB --private Customer=ACME-4711 --secret Customer")
+    (risk,) = world.pyro(api.group.set_properties("WEB", [], ["SecretProperties"]))
+    assert (risk["kind"], "ACME" in risk["text"]) == ("widens-access", False)
+
+
+def test_an_undo_that_opens_a_share_is_refused(world):
+    world.must("resource create DOCS --group IDLE --type 'File Share' ShareName=docs Path=/srv/docs")
+    world.must("resource set DOCS Security=ann,grant,C")
+    status, data = world.linux("config undo last")
+    assert (status, {risk["kind"] for risk in data["error"]["fields"]["risks"]}) == (NEEDS_FORCE, {"widens-access"})
+    world.must("config undo last --force")

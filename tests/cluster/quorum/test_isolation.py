@@ -159,7 +159,7 @@ def test_a_group_leaves_a_node_that_the_raft_log_cannot_reach(cluster: Cluster) 
     with blocked(second, "tcp"):
         # The command would ask the target first, and the fault would be detected while it waits for the answer.
         with connect(socket_path=str(first.socket)) as client:
-            client.change("Group", "move", GROUP, second.name)
+            client.change("Group", "move", GROUP, second.name, accept=["all"])  # An assessment would wait for the node.
         for _ in range(4):
             first.cluster("res", "WEB Server", "/fail")
         cluster.wait_nodes({first.name: "Up", second.name: "Down", third.name: "Up"}, on=first)

@@ -98,7 +98,7 @@ def test_a_spare_is_healthy_and_can_be_the_target_of_a_move(journal):
 
 def test_an_excluded_acknowledger_is_replaced(journal):
     _, acknowledger, spare = journal.settle()
-    journal.run("replica", "configure-node", "JOURNAL", acknowledger.name, "--never-promoted")
+    journal.run("replica", "configure-node", "JOURNAL", acknowledger.name, "--never-promoted", "--force")
     wait_until(lambda: any(row["in_sync"] and row["name"] == spare.name for row in journal.nodes()), "a successor")
     assert "is never promoted" in journal.run("replica", "status", "JOURNAL", "--check")
     journal.run("replica", "configure-node", "JOURNAL", acknowledger.name, "--promotable")

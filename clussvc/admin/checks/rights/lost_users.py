@@ -17,17 +17,18 @@ from clussvc.resource_manager.accounts import account_of_resource
 def lost_user_refusal(before: Config, after: Config) -> Report | None:
     """Refuse a change after which a resource that had an unprivileged user runs as root, without naming root.
 
-    A new resource succeeds the one whose name it takes.
+    A new resource succeeds the one whose name it takes, or one of its type that its group loses in the same change.
     """
     keys = changed_keys(before.resources, after.resources)
     changed = [after.resources[key] for key in keys if key in after.resources]
     changed.sort(key=lambda resource: (resource.instance_of is not None, resource.name))
+    deleted = [before.resources[key] for key in keys if key not in after.resources]
     for resource in changed:
-        former = before.resources.get(resource.id) or before.resource_named(resource.name)
-        if former is None:
-            continue
-        if refusal := _refusal(before, former, after, resource):
-            return refusal
+        same = before.resources.get(resource.id) or before.resource_named(resource.name)
+        replaced = (old for old in deleted if (old.group, old.type) == (resource.group, resource.type))
+        for former in [same] if same else replaced:
+            if refusal := _refusal(before, former, after, resource):
+                return refusal
     return None
 
 

@@ -120,3 +120,13 @@ def test_validation_lists_what_runs_as_root(cluster):
     assert listed() == {"APP": "pass"}
     linux_style(cluster, "resource set APP User=nobody")
     assert listed() == {}
+
+
+def test_a_program_cannot_lose_its_user_by_taking_another_name(cluster):
+    linux_style(cluster, "resource set APP User=nobody")
+    creation = api.resource.create(
+        "APP2", "Generic Application", "WEB", False, [], [assigned("CommandLine", "/bin/true")]
+    )
+    with connect(None, socket_path=cluster.socket) as client, pytest.raises(CommandRefused) as refused:
+        client.send(api.cluster.change_many([api.resource.delete("APP"), creation]), accept=["all"])
+    assert refused.value.report.code == "user-removed"
