@@ -6,6 +6,7 @@ before and after. A simulation shows what would stop, move or be lost.
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
@@ -14,6 +15,8 @@ from clussvc.admin.checks.type_values import with_changed_values
 from clussvc.admin.impact import consequences
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply, config_after
+from clussvc.global_update.expectations import IS_STAYING, digest_of
+from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.object_values import config_objects
 from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.updates import Batch, Proposal, Update, flattened
@@ -32,6 +35,8 @@ from clussvc.replication.rules.risks import replication_risks
 
 _STOPPING_PROPERTIES: Final = frozenset({"enabled", "persistentstate", "nodeconditions", "maxinstances", "nodeweight"})
 """The common properties that can stop a group by themselves. Dependencies and capacity do so through the planner."""
+NODE_STOPS: Final = threading.Lock()
+"""Held from the assessment of a node's stop to its commit, so that the next assessment sees it."""
 _ADDITIONS: Final = (
     updates.CreateGroup,
     updates.CreateResource,
@@ -82,6 +87,22 @@ def risks_of(
     if _needs_simulation(config, update, may_stop=may_stop) and refusal_by_log(access, update) is None:
         return assess_change(access, config, [*flattened(update)], named, of_document=of_document)[1].risks
     return [*named, *property_risks(config, update)]
+
+
+def stops_node(update: Update) -> bool:
+    """Return whether an update stops a node."""
+    return any(isinstance(part, updates.StopNode) for part in flattened(update))
+
+
+def while_nodes_stay(config: Config, update: Update) -> Update:
+    """Return the stop of a node, which the log refuses if a node that the assessment counted on has left meanwhile."""
+    expectations = [
+        updates.ExpectValue(kind="node", subject=node.name, name=IS_STAYING, digest=digest_of(1))
+        for node in config.nodes.values()
+        if node.up and not node.stopping
+    ]
+    conditional = Batch(updates=(*expectations, *flattened(update)), whole=True)
+    return conditional if allowed_at_level(config, conditional) else update
 
 
 def property_risks(config: Config, update: Update) -> list[Risk]:

@@ -28,7 +28,7 @@ _OPERATIONS = (
     *(updates.OnlineResource, updates.OfflineResource, updates.RestartResources, updates.SetMaintenanceMode),
     *(updates.PauseNode, updates.ResumeNode, updates.StopNode, updates.ClearQuarantine),
     *(updates.ConfirmNodeDown, updates.NodeFenced, updates.RecordFencing),
-    *(updates.SaveOperation, updates.CancelOperation, updates.WithholdGroups),
+    *(updates.SaveOperation, updates.CancelOperation, updates.WithholdGroups, updates.ExpectValue),
 )
 """The small updates that an administrator needs in an incident. They may use the reserved space."""
 

@@ -26,6 +26,8 @@ from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.resource_type import RegisteredType
 
 TRANSIENT_ATTRIBUTE: Final = "TransientAttributes/"
+IS_STAYING: Final = "IsStaying"
+"""Whether a node is up and has not been told to stop."""
 
 
 def find_object(config: Config, kind: str, name: str) -> ConfigObject | None:
@@ -54,6 +56,7 @@ def editable_values(config: Config, obj: ConfigObject) -> Values:
             values["QuorumKind"] = config.quorum.kind.value
             values["Witness"] = config.witness.path
         case Node():
+            values[IS_STAYING] = int(obj.up and not obj.stopping)
             for prefix, transient in ((ATTRIBUTE, False), (TRANSIENT_ATTRIBUTE, True)):
                 values |= {prefix + name: value for name, value in attributes_of(obj, transient=transient).items()}
         case Resource():

@@ -72,6 +72,7 @@ from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.switchovers import switchover_notes
 from clussvc.global_update import updates
 from clussvc.global_update.apply.credentials.certificates import is_revoked
+from clussvc.global_update.expectations import IS_STAYING
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.indirect_stops import indirect_stop_notes
@@ -571,9 +572,19 @@ class Handler:
                 refusal = refusal or single_claim_refusal(self.access, proposed, self.notes)
                 config = self.config
                 self.notes += problem_notes(self.access, config, with_changed_values(config, proposed))
-        refusal = refusal or self.guard_refusal(proposed)
         if refusal is not None:
             return refusal
+        if self.in_batch or ALL in self.accepted or not guard.stops_node(proposed):
+            return self.guard_refusal(proposed) or self._propose(proposed, request)
+        with guard.NODE_STOPS:
+            conditional = guard.while_nodes_stay(self.config, proposed)
+            refusal = self.guard_refusal(proposed) or self._propose(conditional, request)
+        if refusal is not None and refusal.fields.get("name") == IS_STAYING:
+            template = "Node {node} has begun to stop meanwhile. Nothing was changed; repeat the request."
+            return replace(refusal, message=Message(template, node=refusal.fields["owner"]))
+        return refusal
+
+    def _propose(self, proposed: Update, request: RequestId | None) -> Report | None:
         self.end_turn()
         before = self.config
         refusal = self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)

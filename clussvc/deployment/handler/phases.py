@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc.admin.checks.property_mistakes import mistake_notes
+from clussvc.admin.checks.rights.lost_users import lost_user_refusal
 from clussvc.admin.checks.type_values import verdict_notes
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.notes import document_notes
@@ -70,6 +71,8 @@ class Phases:
         with _as_refusal():
             target = self._target()
             after = self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
+            # The new resources are created before the old ones are deleted, so no single batch shows a replacement.
+            raise_if_refused(None if self._source.revert else lost_user_refusal(self._before, after))
             pruning.require_updated_rules(self._before, after, target.groups, target.deleted)
             running = self._running(target)
             comparison.require_room(self._before, after)

@@ -10,12 +10,15 @@ from typing import get_origin
 import pytest
 
 from clussvc import api
+from clussvc.admin import guard
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.roles import Role
 from clussvc.api.requests import ChangeType, QueryType, Start, StartType
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.signatures import argument_types
+from clussvc.global_update.updates import StopNode
 from clussvc.model.security.risks import RiskKind
+from clussvc.resources.types.postgresql.config.openings import hba_openings
 from cluster_cli.http_api.routes import routes
 from cluster_cli.main import execute
 from cluster_cli.routing import run_linux_style
@@ -47,6 +50,11 @@ COMMANDS = {
         "group DB /adddependency:IDLE",
         call("group add-dependency", group="DB", provider="IDLE"),
     ),
+    "Resource.move": (
+        "resource move DATA IDLE",
+        "res DATA /moveto:IDLE",
+        call("resource move", resource="DATA", group="IDLE"),
+    ),
     "Resource.offline": ("resource stop DATA", "res DATA /offline", call("resource stop", resource="DATA")),
     "Resource.disable": ("resource disable DATA", "res DATA /disable", call("resource disable", resource="DATA")),
     "Resource.delete": ("resource delete DATA", "res DATA /delete", call("resource delete", resource="DATA")),
@@ -64,7 +72,7 @@ class World:
         self.server, self.access, self.socket, self.capsys = server, server.access, server.fake.socket, capsys
         self.access.planned = True
         for group, resource in (("DB", "DATA"), ("WEB", "APP"), ("IDLE", "SPARE")):
-            self.must(f"group create {group}")
+            self.must(f"group create {group} --node NODE1")
             self.must(f"resource create {resource} --group {group} --type 'Generic Application' {PROGRAM}")
         self.must("group add-dependency WEB DB")
         self.must("fence create power --node NODE2 --agent fence_ipmilan ip=192.0.2.2")
@@ -288,3 +296,46 @@ def test_an_undo_that_opens_a_share_is_refused(world):
     status, data = world.linux("config undo last")
     assert (status, {risk["kind"] for risk in data["error"]["fields"]["risks"]}) == (NEEDS_FORCE, {"widens-access"})
     world.must("config undo last --force")
+
+
+def test_a_stop_is_refused_if_another_node_begins_to_stop_after_its_assessment(monkeypatch):
+    with served_api() as server:
+        assess = guard.risks_of
+
+        def assess_and_lose_a_node(*arguments, **options):
+            risks = assess(*arguments, **options)
+            server.access.hold = True
+            server.access.execute(StopNode(node=3))  # As a request to another node would.
+            return risks
+
+        monkeypatch.setattr(guard, "risks_of", assess_and_lose_a_node)
+        with pytest.raises(CommandRefused, match="NODE3 has begun to stop"):
+            server.send(api.node.stop("NODE2"))
+        assert not server.access.config().node_named("NODE2").stopping
+
+
+@pytest.mark.parametrize(
+    ("creation", "change"),
+    [
+        ("'NFS Share' ShareName=a Path=/srv/a Access=192.0.2.7,grant,R", "ShareAccess='a 192.0.2.7(ro) *(rw)'"),
+        ("'NFS Share' ShareName=a Path=/srv/a Access=192.0.2.7,grant,C", "Access=Everyone,grant,C"),
+        ("'File Share' ShareName=a Path=/srv/a Security=ann,grant,C", "Security=Everyone,grant,C"),
+    ],
+)
+def test_opening_a_share_to_everyone_is_refused(world, creation, change):
+    world.must(f"resource create DOCS --group IDLE --type {creation}")
+    _, data = world.linux(f"resource set DOCS {change}")
+    assert {risk["kind"] for risk in data["error"]["fields"]["risks"]} == {"widens-access"}
+
+
+@pytest.mark.parametrize(
+    ("rules", "kinds"),
+    [
+        (("host all all 0.0.0.0/0 trust", "host all shop all reject"), ["risk"]),
+        (("hostssl shop shop 192.0.2.7/32 scram-sha-256", "host all all all reject"), ["risk"]),
+        (("hostssl shop shop 192.0.2.7/32 scram-sha-256", "host all shop all reject"), []),
+    ],
+)
+def test_a_database_rule_without_a_password_or_a_replaced_rejection_can_be_accepted(rules, kinds):
+    verdicts = hba_openings({"Access": ("host all shop all reject",)}, {"Access": rules})
+    assert [verdict.kind for verdict in verdicts] == kinds

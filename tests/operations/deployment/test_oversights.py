@@ -118,3 +118,11 @@ def test_a_stored_mistake_blocks_neither_other_changes_nor_a_rollback(deploy, re
     assert deploy(**stored).exit_code != 0
     assert run_command(tmp_path, "deploy", "rollback", "WEB").exit_code == 0
     assert releases.config().resource_named("App").private["CommandLine"] == "/v1 *.log"
+
+
+def test_a_program_that_is_renamed_in_the_file_keeps_its_user(deploy, tmp_path):
+    deploy(User="nobody")
+    file = tmp_path / "web.yaml"
+    file.write_text(file.read_text().replace('"App"', '"App2"').replace(', "User": "nobody"', ""))
+    refused = run_command(tmp_path, "deploy", str(file), "--prune")
+    assert refused.exit_code and "User=root" in refused.stderr

@@ -27,17 +27,22 @@ def hba_openings(old: Values, new: Values) -> Iterator[Verdict]:
     for word in sorted({word for rule in after for word in rule}.difference(*before)):
         if problem := mistyped_network(word):
             yield opening("Access", problem)
+    for rule in after:
+        if rule[0] != "local" and "trust" in rule[4:] and rule not in before:
+            yield opening("Access", f"the clients of {_clients(rule)!r} could log in without a password", refused=False)
     named = {_clients(rule) for rule in after}
+    rejects_the_rest = any(_total_rejection([rule]) for rule in after)
     lifted = [repr(_clients(rule)) for rule in before if _restricts(rule) and _clients(rule) not in named]
     rejections = (rule[: rule.index("reject") + 1] for rule in before if "reject" in rule)
     dropped = [" ".join(rule) for rule in rejections if _clients(rule) not in named]
     added = named - {_clients(rule) for rule in before}
-    if dropped and added:
+    if dropped and added and not rejects_the_rest:
         reason = f"the list replaces the old one, so clients that are rejected now would be left to {_FALLBACK}"
         remedy = f"end the list with {','.join(dropped)!r}, or with 'scram-sha-256' for 'reject' to admit them"
         yield opening("Access", f"{reason}; {remedy}")
     elif lifted:
-        reason = f"the clients of {', '.join(lifted)} are now left to the other rules and to {_FALLBACK}"
+        fallback = "" if rejects_the_rest else f" and to {_FALLBACK}"
+        reason = f"the clients of {', '.join(lifted)} are now left to the other rules{fallback}"
         yield lifted_restriction("Access", reason, adds_entries=False)
     elif old and after and not before and not any("reject" in rule for rule in after):
         reason = f"clients that match no rule are left to {_FALLBACK}"

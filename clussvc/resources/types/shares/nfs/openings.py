@@ -37,6 +37,8 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Verdict]:
         earlier = before[share][1] if share in before else ()
         clients = {rule.client for rule in rules}
         added = clients - {rule.client for rule in earlier}
+        if earlier and _allows_more(_rights_of_everyone(earlier), _rights_of_everyone(rules)):
+            yield opening(name, f"every client would get more access to /{share} than it has", refused=False)
         for lifted, wider in _lifted(earlier, rules):
             where = f" to /{share}" if share else ""
             reason = f"{lifted.client} can gain access{where} through the entry for {wider.client}"
@@ -60,6 +62,10 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Verdict]:
             yield opening(
                 former[0][0], f"without a list of its own, /{share} would admit the clients of Access; {remedy}"
             )
+
+
+def _rights_of_everyone(rules: Sequence[Rule]) -> Rights:
+    return next((rule.rights for rule in rules if rule.kind is Kind.EVERYONE), Rights(level=Level.DENIED))
 
 
 def _allows_more(had: Rights, gets: Rights) -> bool:

@@ -31,6 +31,8 @@ def smb_openings(old: Values, new: Values) -> Iterator[Verdict]:
         if _names(before, "valid users"):
             yield opening(name, f"without a list of users, every user would have access; {_REMEDY}")
     admitted = _names(after, "valid users")
+    if new.get("Security") and not admitted and _names(before, "valid users"):
+        yield opening(name, "every user would have access", refused=False)
     could_write = admitted and admitted <= _names(before, "write list")
     if is_read_only(before) and not could_write and not given.keys() & {"readonly", "writeable"}:
         remedy = "keep the restriction, or allow that with Security or with 'read only = no' in Settings"

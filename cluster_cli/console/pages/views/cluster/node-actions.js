@@ -75,8 +75,7 @@ export function confirmDown(name) {
 export function fenceNow(name) {
   return entry("Fence", "error", `Fence ${name}`, call(name, "fence"), {
     intro: `The fence devices cut the power of ${name} at once, without stopping its groups first. The groups then fail
-      over. This cannot be previewed or undone.`,
-    preview: false,
+      over. This cannot be undone.`,
     typed: name,
     danger: true,
   });
