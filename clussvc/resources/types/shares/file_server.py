@@ -16,7 +16,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.hooks.results import HostNeeds, Verdict
+from clussvc.resource_manager.hooks.results import HostNeeds, Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.sdk.server_checks import root_only_directory
@@ -25,6 +25,7 @@ from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.domain import member
+from clussvc.resources.types.shares.overlaps import exposed_secrets
 from clussvc.resources.types.shares.smb_conf import problem_with_path
 from clussvc.resources.types.shares.smb_options import server as server_options
 from clussvc.resources.types.shares.smb_options.changes import (
@@ -77,6 +78,11 @@ class FileServer(ResourceType):
         """Judge the settings, also by the features of the shares."""
         yield from share_conflicts(change.new)
         yield from samba_verdicts(change)
+
+    @classmethod
+    def find_violations(cls, resource: ResourceView) -> Iterable[Violation]:
+        """Find shares that contain the StateFolder."""
+        return exposed_secrets(resource)
 
     @classmethod
     def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:

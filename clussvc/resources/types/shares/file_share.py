@@ -34,7 +34,7 @@ from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.durability import directory_risk
 from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
 from clussvc.resources.types.shares.implicit_server import ServerUser
-from clussvc.resources.types.shares.overlaps import cache_conflicts
+from clussvc.resources.types.shares.overlaps import cache_conflicts, exposed_secrets
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.changes import (
     local_account_notes,
@@ -175,9 +175,10 @@ class FileShare(ResourceType):
 
     @classmethod
     def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:
-        """Find guests who can write without a list, and a directory that is also exported over NFS with caches."""
+        """Find guests who can write without a list, an overlap with NFS that has caches, and shared secrets."""
         yield from open_to_guests(resource)
         yield from cache_conflicts(resource)
+        yield from exposed_secrets(resource)
 
     @classmethod
     def node_warnings(cls, values: Mapping[str, PropertyValue]) -> Sequence[tuple[str, str]]:

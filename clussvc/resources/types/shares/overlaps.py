@@ -19,6 +19,7 @@ from clussvc.resources.types.shares.smb_conf import allows_writing
 from clussvc.resources.types.shares.values.samba_settings import lines_against_caching
 
 SERVER, SHARE = "File Server", "File Share"
+_NAME: Final = "Network Name"
 _EXPIRY: Final = "attr_expiration_time"
 
 
@@ -55,24 +56,32 @@ def cache_conflicts(resource: ResourceView) -> Iterator[Violation]:
                 )
 
 
-def overlap_warnings(change: Change) -> Iterator[Verdict]:
-    """Yield the overlaps of a server or share with a StateFolder, and in validation those of an export with ACLs."""
-    resource = change.new
-    if change.old is None:
-        return  # It has no disk yet.
-    group = "" if change.is_validation else resource.group
-    states, directories = _states(resource.cluster, group), _shares(resource.cluster, group)
-    directories = directories + _exports(resource.cluster, group)
-    own = [directory for directory in directories if directory.resource == resource]
-    own_states = [state for state in states if state.resource == resource]
-    for state, shared in dict.fromkeys((*product(states, own), *product(own_states, directories))):
-        if path := _common_path(state, shared):
-            yield Verdict.warning(
-                f"{shared.resource.name} shares {path}, where {state.resource.name} keeps passwords and keys. "
-                "A client with root's rights can read them.",
-                "Share a directory that does not contain the StateFolder.",
+def exposed_secrets(resource: ResourceView) -> Iterator[Violation]:
+    """Yield each StateFolder or Keytab that a share serves, if the one or the other is this resource's."""
+    cluster = resource.cluster
+    secrets = _secrets(cluster)
+    if resource.type == SHARE:
+        own = [_smb_share(resource)]
+    else:
+        own = [export for export in _exports(cluster) if export.resource == resource]
+    own_secrets = [secret for secret in secrets if secret.resource == resource]
+    directories = _shares(cluster) + _exports(cluster) if own_secrets else []
+    for secret, shared in dict.fromkeys((*product(secrets, own), *product(own_secrets, directories))):
+        if path := _common_path(secret, shared):
+            share = f"{shared.resource.id} {shared.written!r}"
+            yield Violation(
                 code="state-shared",
+                # The first key outlasts a new mount point, and the second one a new server.
+                keys=(f"{share} {secret.resource.id} {secret.written!r}", f"{share} {secret.path!r}"),
+                summary=f"{shared.resource.name} shares {path}, where {secret.resource.name} keeps passwords or keys. "
+                "A client with root's rights can read them.",
+                remedy="Share a subdirectory, or keep StateFolder and Keytab outside the share.",
             )
+
+
+def overlap_warnings(change: Change) -> Iterator[Verdict]:
+    """Yield, in validation, the overlaps of an NFS export with an SMB share that has Windows ACLs."""
+    resource = change.new
     for smb, nfs, path in _common_directories(resource) if change.is_validation else ():
         if smb.resource.number("WindowsAcls"):
             yield Verdict.warning(
@@ -88,13 +97,13 @@ def _describe(smb: _Directory, nfs: _Directory, path: str) -> str:
 
 def _common_directories(resource: ResourceView) -> Iterator[tuple[_Directory, _Directory, str]]:
     """Yield each SMB share and NFS export of which one is this resource's, with the directory that both serve."""
-    exports = _exports(resource.cluster, "")
+    exports = _exports(resource.cluster)
     if not exports or resource.type == SERVER:
         return
     if resource.type == SHARE:
         shares = [_smb_share(resource)]
     else:
-        shares = _shares(resource.cluster, "")
+        shares = _shares(resource.cluster)
         exports = [export for export in exports if export.resource == resource]
     for smb, nfs in product(shares, exports):
         if path := _common_path(smb, nfs):
@@ -107,26 +116,30 @@ def _common_path(one: _Directory, other: _Directory) -> str:
     return inner if outer and f"{inner}/".startswith(f"{outer.rstrip('/')}/") else ""
 
 
-# The hooks of all shares need the following lists, which are therefore cached. An empty group stands for all groups.
+# The hooks of all shares need the following lists, which are therefore cached.
 
 
 @lru_cache(1)
-def _states(cluster: ClusterView, group: str) -> list[_Directory]:
-    """Return Samba's state directories."""
-    shares = cluster.resources(SHARE, group=group)
-    servers = cluster.resources(SERVER, group=group) + [share for share in shares if not share.providers(SERVER)]
-    paths = ((server, server.text("StateFolder")) for server in servers)
-    return [_Directory(resource=server, written=path, path=server.path(path)) for server, path in paths]
+def _secrets(cluster: ClusterView) -> list[_Directory]:
+    """Return Samba's state directories and the keytabs, each path once."""
+    servers = cluster.resources(SERVER) + [share for share in cluster.resources(SHARE) if not share.providers(SERVER)]
+    paths = [(server, server.text("StateFolder")) for server in servers]
+    paths += [(user, user.text("Keytab")) for user in cluster.resources(GANESHA) + cluster.resources(_NAME)]
+    secrets: dict[str, _Directory] = {}
+    for resource, written in paths:
+        if path := resource.path(written):
+            secrets.setdefault(path, _Directory(resource=resource, written=written, path=path))
+    return [*secrets.values()]
 
 
 @lru_cache(1)
-def _shares(cluster: ClusterView, group: str) -> list[_Directory]:
-    return [*map(_smb_share, cluster.resources(SHARE, group=group))]
+def _shares(cluster: ClusterView) -> list[_Directory]:
+    return [*map(_smb_share, cluster.resources(SHARE))]
 
 
 @lru_cache(1)
-def _exports(cluster: ClusterView, group: str) -> list[_Directory]:
-    servers = cluster.resources(GANESHA, group=group) + cluster.resources(KERNEL, group=group)
+def _exports(cluster: ClusterView) -> list[_Directory]:
+    servers = cluster.resources(GANESHA) + cluster.resources(KERNEL)
     return [
         _Directory(
             resource=server,

@@ -159,3 +159,36 @@ def test_pruning_keeps_what_the_file_gave_a_new_share(cluster):
 
     assert "Nothing needs to be changed" in cluster(f"/apply:{file} /prune /yes", status=3)
     assert 1 == cluster.resource("R").private["WriteThrough"]
+
+
+@pytest.mark.parametrize("share", [("File Share", ""), ("NFS Share", CLIENTS)])
+def test_a_share_of_sambas_passwords_is_refused_on_every_route(cluster, share):
+    type_name, access = share
+    add_disk(cluster)
+    cluster(create("Server", "File Server"), "res Server /adddep:Disk")
+
+    cluster(create("Top", type_name, f"ShareName=a Path=/srv/files {access}"), status=REFUSED)
+    cluster(create("Top", type_name, f"ShareName=a Path=. {access}"))
+    cluster("res Top /adddep:Server", status=REFUSED)
+    cluster("res Top /priv Path=a", "res Top /adddep:Server")
+    cluster("res Server /priv StateFolder=a/state", status=REFUSED)
+    assert "state-shared" not in listed(cluster)
+
+
+def test_a_keytab_stays_outside_the_shares(cluster):
+    add_disk(cluster)
+    cluster(create("NFS", "NFS Share", f"ShareName=a Path=a {CLIENTS}"), "res NFS /adddep:Disk")
+
+    assert "Keytab" in cluster("res NFS /priv Keytab=a/nfs.keytab", status=REFUSED)
+    cluster("res NFS /priv Keytab=nfs.keytab")
+    cluster("res NFS /priv Path=.", status=REFUSED)
+
+
+def test_a_stored_share_of_the_passwords_can_still_be_changed(cluster):
+    add_disk(cluster)
+    cluster(create("SMB", "File Share", "ShareName=a Path=a"), "res SMB /adddep:Disk")
+    store(cluster, "SMB", Path=".")
+
+    cluster("res SMB /priv ShareName=b", "res Disk /priv MountPoint=/srv/moved")
+    cluster(create("Server", "File Server"), "res Server /adddep:Disk", "res SMB /adddep:Server")
+    assert "state-shared" in listed(cluster)

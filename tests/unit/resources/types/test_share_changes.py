@@ -69,15 +69,13 @@ def test_quoting_is_suggested_only_if_a_samba_line_may_have_been_split(lines, ha
 @pytest.mark.parametrize(
     ("path", "is_exposed"), [(".", True), ("/srv", True), (".samba/private", True), (".samba2", False)]
 )
-def test_a_share_with_the_secrets_of_samba_gets_a_warning(kind, path, is_exposed):
+def test_a_share_with_the_secrets_of_samba_is_found(kind, path, is_exposed):
     disk = resource("disk", "FILES", type="Physical Disk", private={"MountPoint": "/srv/FILES"})
     server = resource("server", "FILES", type="File Server", private={}, depends_on=("disk",))
-    before = resource("share", "FILES", type=kind, private={"ShareName": "a", "Path": "data"}, depends_on=("server",))
-    after = replace(before, private={"ShareName": "a", "Path": path})
-    old, new = (cluster(group("FILES", 1), disk, server, each) for each in (before, after))
+    share = resource("share", "FILES", type=kind, private={"ShareName": "a", "Path": path}, depends_on=("server",))
+    config = cluster(group("FILES", 1), disk, server, share)
 
-    assert is_exposed == any("keeps passwords" in each.text for each in verdicts(old, after, "Path"))
-    assert is_exposed == any("keeps passwords" in each.sentence for each in findings(new))
+    assert is_exposed == any(finding.code == "state-shared" for finding in findings(config))
 
 
 @pytest.mark.parametrize(("host", "is_doubtful"), [("fs1", False), ("FS7", True)])

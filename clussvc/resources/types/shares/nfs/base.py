@@ -13,7 +13,7 @@ from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.shares.nfs.exports import open_exports
 from clussvc.resources.types.shares.nfs.openings import nfs_openings
 from clussvc.resources.types.shares.nfs.rpc import LOCK_PORT, MOUNT_PORT, NFS_PORT, PORTMAP_PORT
-from clussvc.resources.types.shares.overlaps import cache_conflicts, overlap_warnings
+from clussvc.resources.types.shares.overlaps import cache_conflicts, exposed_secrets, overlap_warnings
 
 
 class NfsType(ResourceType):
@@ -43,9 +43,10 @@ class NfsType(ResourceType):
 
     @classmethod
     def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:
-        """Find exports without a list of clients, and those that are also shared over SMB with caches."""
+        """Find exports without a list of clients, overlaps with SMB that have caches, and shared secrets."""
         yield from open_exports(resource)
         yield from cache_conflicts(resource)
+        yield from exposed_secrets(resource)
 
     def client_endpoint(self) -> tuple[str, int]:
         """Return where clients connect."""
