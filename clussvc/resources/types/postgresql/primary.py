@@ -40,6 +40,7 @@ from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.config.changes import property_verdicts
+from clussvc.resources.types.postgresql.monitoring.logical_slots import check_logical_slots
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWatch
 from clussvc.resources.types.postgresql.replication import blockers, promotion
 from clussvc.resources.types.postgresql.replication.branches import begin_branch
@@ -168,6 +169,7 @@ class PostgreSQLPrimary(ResourceType):
         self._probe = WriteProbe(layout)
         self._unlogged = UnloggedTableWatch(self.resource, layout)
         self._unlogged.start()
+        check_logical_slots(self.resource, layout)
 
     def _take_over(self, layout: ReplicaLayout, copies: Copies) -> None:
         copies = self._check_data(layout, copies)
@@ -308,6 +310,7 @@ class PostgreSQLPrimary(ResourceType):
             self._senders = blockers.logical_senders(session)
         if self._unlogged is not None:
             self._unlogged.check()
+        check_logical_slots(self.resource, self._layout)
 
     def offline(self) -> None:
         """Shut down cleanly, so that the replicas receive all WAL and the next primary continues from its end."""
@@ -396,6 +399,7 @@ class PostgreSQLPrimary(ResourceType):
         problem = "the server did not answer as a primary"
         if not self.looks_alive():
             return False
+        check_logical_slots(self.resource, self._layout)
         try:
             return wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
         except ClusterError:
