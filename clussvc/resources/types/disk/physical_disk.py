@@ -245,6 +245,9 @@ class PhysicalDisk(ResourceType):
         if found.kind.startswith("ext") and "errors=" not in options:
             # Otherwise the kernel would keep writing to a damaged file system unnoticed.
             options = ",".join(filter(None, (options, "errors=remount-ro")))
+        if (self._undo_record or {}).get("file"):
+            # Whoever can write the image could put a setuid program or a device into it. A later suid or dev wins.
+            options = ",".join(filter(None, ("nosuid,nodev", options)))
         wanted = () if "ro" in options.split(",") else ("-w",)
         argv = ("mount", *wanted, "-t", found.kind, "-o", options or "defaults", device)
         try:

@@ -292,3 +292,28 @@ def test_a_users_links_redirect_neither_the_mount_nor_the_image(machine: Machine
     assert machine.mounted(home / "data")
     assert "" == machine.offline(resource).detail
     assert not machine.mounted(home / "data")
+
+
+@pytest.mark.parametrize(
+    ("is_image", "options", "expected"),
+    [
+        (True, "", os.ST_NOSUID | os.ST_NODEV),
+        (True, "defaults,noatime", os.ST_NOSUID | os.ST_NODEV),
+        (True, "suid", os.ST_NODEV),
+        (True, "dev,suid", 0),
+        (False, "", 0),
+    ],
+)
+def test_an_image_file_gives_no_privileges(machine: Machine, is_image: bool, options: str, expected: int) -> None:
+    with contextlib.ExitStack() as cleanup:
+        disk = machine.disk()
+        if not is_image:
+            disk = subprocess.run([*ATTACH_LOOP, disk], check=True, capture_output=True, text=True).stdout.strip()
+            cleanup.callback(subprocess.run, ["losetup", "--detach", disk], check=True)
+        signature = machine.run("blkid", "-p", "-o", "value", "-s", "UUID", disk).strip()
+        resource = machine.spec(disk, MountOptions=options, Signature=signature)
+        assert ResourceState.ONLINE is machine.driver.online(resource).state
+        flags = os.statvfs(f"/proc/{machine.holder.pid}/root{machine.point}").f_flag
+        machine.offline(resource)
+
+    assert expected == flags & (os.ST_NOSUID | os.ST_NODEV)
