@@ -15,6 +15,8 @@ from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, c
 from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
 from tests.operations.test_deployment import refusal
+from tests.unit.groups import samples
+from tests.unit.resource_manager.hooks.samples import verdicts
 
 RESTORE = postgresql_requests.restore("SQL", name="point", node="NODE2")
 
@@ -340,3 +342,28 @@ def test_a_new_stanza_needs_the_choice_of_encryption(world):
     assert "repo1-cipher-type=none" in options()
     world.run(postgresql_requests.setup_backups("SQL", stanza="new", secrets=["repo1-cipher-pass=correct-horse"]))
     assert "repo1-cipher-type=aes-256-cbc" in options()
+
+
+@pytest.mark.parametrize(("given", "stored"), [("", "sslmode=require"), ("sslmode=disable", "sslmode=disable")])
+def test_a_new_source_needs_tls_unless_it_says_otherwise(world, given, stored):
+    world.run(postgresql_requests.follow("DR", new_groups("DR"), source=f"host=far user=copies {given}".strip()))
+
+    assert f"host=far user=copies {stored}" == world.value("Source", "DR")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_risky"),
+    [
+        ("", "host=a user=b", True),
+        ("host=a user=b sslmode=require", "host=c user=b", True),
+        ("host=a user=b sslmode=require", "host=a user=b sslmode=disable", False),
+        ("host=a user=b", "host=c user=b", False),
+        ("host=a user=b sslmode=require", "", False),
+    ],
+)
+def test_leaving_sslmode_out_of_the_source_is_a_risk(old, new, is_risky):
+    before = samples.resource("replica", "DR", type="PostgreSQL Copy", private={"Source": old})
+    after = replace(before, private={"Source": new})
+    found = verdicts(samples.cluster(samples.group("DR", 1), before), after, "Source")
+
+    assert ["weakens-protection"] * is_risky == [verdict.risk_kind for verdict in found if verdict.kind == "risk"]

@@ -66,11 +66,13 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
     for each in patroni.lab.nodes:
         shell(each, "install -d -o postgres /srv/space")
     sql(patroni.primary, "create tablespace far location '/srv/space'")
-    assert "both would use the tablespace" in run(node, *follow, f"host={patroni.address} user=copies", status=1)
+    assert "both would use the tablespace" in run(
+        node, *follow, f"host={patroni.address} user=copies sslmode=disable", status=1
+    )
     sql(patroni.primary, "drop tablespace far")
     client = patroni.client()
     try:
-        run(node, *follow, f"host={patroni.address} user=copies")
+        run(node, *follow, f"host={patroni.address} user=copies sslmode=disable")
         assert "read-only" in sql(node, "create table early ()", **NEW)
         assert shell(node, TABLESPACE_MODE) == "500", "a replayed tablespace would be that of Patroni"
         assert "still running" in run(node, "postgresql", "promote", "SQL", status=1)
@@ -95,7 +97,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
     await_result(node, SYNCHRONOUS, "1", **NEW)
     assert shell(node, TABLESPACE_MODE) == "700"
     assert "not a standby cluster" in run(node, "postgresql", "promote", "SQL", status=1)
-    again = ("resource", "set", "SQL Replica", "Standby=1", f"Source=host={source.address} user=copies")
+    again = ("resource", "set", "SQL Replica", "Standby=1", f"Source=host={source.address} user=copies sslmode=disable")
     assert "database of its own" in run(node, *again, status=1)
 
 

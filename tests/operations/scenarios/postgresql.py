@@ -157,6 +157,7 @@ class Follow(DatabaseScenario):
         assert (self.value("Standby", "DR"), self.value("SourcePassword", "DR")) == (1, "correct-horse")
         assert "correct-horse" not in f"{row} {self.access.history(after=0, limit=10**6)} {self.access.audited}"
         assert "host=far" not in str(row)
+        assert self.value("Source", "DR") == "host=far user=copies sslmode=require"
 
 
 class Promotion(DatabaseScenario):

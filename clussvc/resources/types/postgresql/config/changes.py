@@ -15,6 +15,7 @@ from clussvc.resource_manager.hooks.views import Change, ResourceView, Values
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.types.postgresql.backup.pgbackrest import pairs
 from clussvc.resources.types.postgresql.config.openings import hba_openings
+from clussvc.resources.types.postgresql.values import lacks_sslmode
 
 HOST_SERVER: Final = HostServer(name="PostgreSQL", units=("postgresql.service",), programs=("postgres",))
 _OF_LEVEL_1: Final[Mapping[str, str]] = {
@@ -48,6 +49,7 @@ def replica_verdicts(change: Change) -> Iterator[Verdict]:
     """Judge Access, point out risky values, and describe a change of Settings that a reload may not apply."""
     yield from access_verdicts(change, hba_openings)
     yield from _slot_risks(change)
+    yield from _source_risks(change)
     yield from map(Verdict.note, _risk_notes(change))
     if "Settings" in change.changed and not change.needs_restart and Remark.RELOADS not in change.remarks:
         yield from map(Verdict.effect, _restart_notes(change.new, change.remarks))
@@ -63,6 +65,13 @@ def _slot_risks(change: Change) -> Iterator[Verdict]:
     if change.old.values.get("LogicalSlots") and not change.new.values.get("LogicalSlots"):
         text = "The next failover or switchover would lose the logical slots."
         yield Verdict.risk("", text, RiskKind.WEAKENS_PROTECTION, code="slots-not-synchronized")
+
+
+def _source_risks(change: Change) -> Iterator[Verdict]:
+    old = change.old.text("Source") if change.old else ""
+    if lacks_sslmode(change.new.text("Source")) and not lacks_sslmode(old):
+        reason = "without sslmode, the database can travel unencrypted; add sslmode=require, or sslmode=disable"
+        yield Verdict.risk("Source", reason, RiskKind.WEAKENS_PROTECTION, code="source-unencrypted")
 
 
 def _risk_notes(change: Change) -> Iterator[str]:

@@ -56,6 +56,8 @@ def _connection_problems(context: Job, values: Mapping[str, Any]) -> list[str]:
     done = _ask_source(context, values, "SHOW server_version_num")
     if done.status:
         remedy = "Check the address, the password, and the rule for replication in its pg_hba.conf"
+        if standby_cluster.source_parameters(str(values["Source"])).get("sslmode") == "require":
+            remedy += ". If it has no TLS, turn that on, or add sslmode=disable to --source"
         return [f"the source refuses a replication connection: {' '.join(done.output.split())}. {remedy}"]
     with parsing("psql", done.output):
         version = int(done.output.split()[-1]) // 10_000

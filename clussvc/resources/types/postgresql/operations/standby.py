@@ -20,6 +20,7 @@ from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import Creation
 from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database, require_release
 from clussvc.resources.types.postgresql.operations.jobs import run_job
+from clussvc.resources.types.postgresql.values import lacks_sslmode
 
 RECONNECT_TIMEOUT_S: Final = 20.0
 """How long the nodes may take to stream again after the source has restarted or switched over."""
@@ -60,8 +61,9 @@ def _source_values(given: Mapping[str, Any]) -> dict[str, Any]:
         raise usage_error("--stanza and --repository belong together.")
     require_pairs(given)
     path = [f"repo1-path={given['repository']}"] if given["repository"] else []
+    source = given["source"] or ""
     values = {
-        "Source": given["source"],
+        "Source": f"{source} sslmode=require" if lacks_sslmode(source) else source,
         "SourcePassword": given["password"],
         "SourceSlot": given["slot"],
         "SourceStanza": given["stanza"],
