@@ -128,7 +128,7 @@ def test_names_without_a_domain_are_refused_or_explained(server):
     assert "write DOMAIN\\anna" in server.refused("resource", "set", share, "Security=anna,grant,C")
     values = ("ShareName=team", "Path=data", "Security=Everyone,grant,C,@staff,deny,F")
     done = server.run("resource", "create", "Team", "--group", server.name, "--type", "File Share", *values)
-    assert (done.returncode, "@DOMAIN\\staff" in done.stdout + done.stderr) == (0, True)
+    assert (done.returncode, "@DOMAIN\\staff" in done.stdout + done.stderr) == (7, True)
 
 
 @pytest.mark.parametrize("fault", ["stop", "mute"])

@@ -37,7 +37,7 @@ from clussvc.resources.types.shares.implicit_server import ServerUser
 from clussvc.resources.types.shares.overlaps import cache_conflicts, exposed_secrets
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.changes import (
-    local_account_notes,
+    local_account_verdicts,
     open_to_guests,
     samba_needs,
     samba_verdicts,
@@ -166,7 +166,7 @@ class FileShare(ResourceType):
         """Judge the settings, and the accounts in Security."""
         yield from samba_verdicts(change)
         if "Security" in change.changed:
-            yield from local_account_notes(change.new)
+            yield from local_account_verdicts(change)
 
     @classmethod
     def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:

@@ -100,7 +100,7 @@ def test_local_names_on_a_joined_server_get_a_note():
         )
         private = {"Security": tuple(fields.split(","))}
         share = resource("team", "FILES", type="File Share", private=private, depends_on=depends_on)
-        return [verdict.text for verdict in verdicts(config, share, "Security")]
+        return [verdict.text for verdict in verdicts(config, share, "Security") if verdict.kind == "note"]
 
     fields = "Everyone,grant,R,anna@ad.example.com,grant,C,@staff,deny,F"
     (note,) = notes(fields)
@@ -109,6 +109,28 @@ def test_local_names_on_a_joined_server_get_a_note():
     assert notes(fields, depends_on=("server",)) == [note]
     assert notes(fields, depends_on=("disk",)) == notes(fields, server={}) == []
     assert notes("Everyone,grant,R,@AD\\staff,deny,F") == []
+
+
+@pytest.mark.parametrize(
+    ("server", "old", "new", "is_risky"),
+    [
+        (JOINED, "", "@staff,deny,F", True),
+        (JOINED, "@staff,grant,R", "@staff,deny,F", True),
+        (JOINED, "@staff,deny,F", "@staff,deny,F,otto,grant,R", False),
+        (JOINED, "", "@AD\\staff,deny,F", False),
+        (JOINED, "", "nobody,grant,R,nobody,deny,F", False),
+        ({}, "", "@staff,deny,F", False),
+    ],
+)
+def test_a_new_deny_entry_without_a_domain_is_a_risk(server, old, new, is_risky):
+    def share(entries):
+        fields = f"Everyone,grant,C,{entries}".strip(",").split(",")
+        return resource("team", "FILES", type="File Share", private={"Security": tuple(fields)})
+
+    config = cluster(group("FILES", 1), resource("server", "FILES", type="File Server", private=server), share(old))
+    risks = [verdict.risk_kind for verdict in verdicts(config, share(new), "Security") if verdict.kind == "risk"]
+
+    assert ["widens-access"] * is_risky == risks
 
 
 def password(name: str, byte: str, indent: str = "    ") -> str:

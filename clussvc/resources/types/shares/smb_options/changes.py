@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
+from clussvc.model.security.access_lists import NOBODY
 from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict, Violation
 from clussvc.resource_manager.hooks.views import Change, ResourceView
-from clussvc.resources.sdk.change_checks import access_verdicts
+from clussvc.resources.sdk.change_checks import access_verdicts, opening
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings
 from clussvc.resources.types.shares.preload import SYNCOPS_DIRECTORY
@@ -70,18 +71,33 @@ def open_to_guests(share: ResourceView) -> Iterator[Violation]:
         )
 
 
-def local_account_notes(share: ResourceView) -> Iterator[Verdict]:
-    """Yield a note if Security has names that a joined File Server looks up on the node, and not in the domain.
+def local_account_verdicts(change: Change) -> Iterator[Verdict]:
+    """Point out names in Security that a joined File Server looks up on the node, and not in the domain. A new deny
+    entry with such a name is a risk, because it would not keep the domain's account out.
 
     A share that has no dependencies yet, as when it is created, is expected to use a File Server of its group.
     """
+    share = change.new
     servers = share.providers(SERVER) if share.providers() else share.cluster.resources(SERVER, group=share.group)
     domains = [domain for server in servers for domain in server.items("Domain")]
     names = dict.fromkeys(share.items("Security")[::3])
     local = [who for who in names if "\\" not in who and who.casefold() != "everyone" and not who.startswith("S-1-")]
-    if domains and local:
-        spelled = (f"{'@' * who.startswith('@')}DOMAIN\\{who.lstrip('@').partition('@')[0]}" for who in local)
-        yield Verdict.note(
-            f"Resource {share.name!r}: in Security, a name without a domain ({', '.join(local)}) is a local account of "
-            f"the nodes. For accounts of {domains[0]}, write {', '.join(spelled)}, in quotes for the shell."
-        )
+    if not domains or not local:
+        return
+    yield Verdict.note(
+        f"Resource {share.name!r}: in Security, a name without a domain ({', '.join(local)}) is a local account of "
+        f"the nodes. For accounts of {domains[0]}, write {_with_domain(local)}, in quotes for the shell."
+    )
+    newly_denied = _denied(share) - (_denied(change.old) if change.old else set())
+    if doubtful := [who for who in local if who in newly_denied and who != NOBODY]:  # It only closes an empty list.
+        reason = f"denying {', '.join(doubtful)} keeps out no account of {domains[0]}; write {_with_domain(doubtful)}"
+        yield opening("Security", reason, refused=False)
+
+
+def _denied(share: ResourceView) -> set[str]:
+    fields = share.items("Security")
+    return {who for who, mode in zip(fields[::3], fields[1::3], strict=False) if mode.casefold() == "deny"}
+
+
+def _with_domain(names: Iterable[str]) -> str:
+    return ", ".join(f"{'@' * who.startswith('@')}DOMAIN\\{who.lstrip('@').partition('@')[0]}" for who in names)
