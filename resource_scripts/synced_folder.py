@@ -36,6 +36,8 @@ KNOWN_PROPERTIES = (*DEFAULTS, "User")
 MARK, STATE, REPLACED = ".synced", ".synced.d", ".replaced"
 OWN_FILES = [f"--exclude=/{name}" for name in (MARK, STATE, REPLACED)]
 ENVIRONMENT = {"RSYNC_RSH": "ssh -oBatchMode=yes -oConnectTimeout=5", "TZ": "UTC"}
+KEPT_MAX = 10
+"""More directories .replaced/kept-TIME than this raise a warning. Each may have the only copy of some changes."""
 RUNS_MAX = 500
 """The length of a copy's history. A node that has missed more starts is no longer recognised as behind."""
 PASSES_MAX = 2
@@ -405,6 +407,8 @@ class Owner:
         self.names: dict[str, str] = {}
         """The cluster's spelling of the nodes that it has accepted."""
         self.has_changes = True
+        self.kept: int | None = None
+        """The number of directories with kept files, once they were counted."""
         self.current: dict[str, float] = {}
         """The nodes that have the current round, each with the time at which it is sent again."""
         self.compared: set[str] = set()
@@ -429,10 +433,28 @@ class Owner:
             try:
                 with self.lock:
                     self.run_round(sorted(self.folder.peers, key=lambda node: node not in self.in_sync))
+                self._check_kept()
             except FAILURES as error:
                 if not self.over.is_set():
                     self.resource.log_warning(f"the nodes that are in sync could not be recorded: {error}")
             self.over.wait(int(self.resource.Interval))
+
+    def _check_kept(self) -> None:
+        """Warn of many kept directories. Their number does not grow while this node is the owner."""
+        if self.over.is_set() or (self.kept is not None and self.kept <= KEPT_MAX):
+            return
+        try:
+            self.kept = kept = self.folder.act("count_kept")
+        except FAILURES:
+            return  # The round has reported why the directory cannot be read.
+        if kept > KEPT_MAX:
+            self.resource.raise_warning(
+                "kept-data",
+                f"{self.folder.path}/{REPLACED} on {self.resource.node_name} has {kept} directories kept-TIME with "
+                "changes that were replaced. Save what you need, and delete them",
+            )
+        else:
+            self.resource.clear_warning("kept-data")
 
     def run_round(self, nodes: Sequence[str], *, is_last: bool = False) -> None:
         """Bring the nodes up to date. Raises only if the cluster does not answer, or the resource is stopping."""

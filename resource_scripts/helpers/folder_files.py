@@ -32,8 +32,6 @@ SIDE_FILES = (*JOURNALS, "-shm")
 LOCK_WAIT_S = 10
 TICK_NS = 50_000_000
 """Two writes that are this close may get the same time stamp."""
-KEPT_MAX = 10
-"""The number of directories .replaced/kept-TIME that a node retains."""
 
 
 class Entry(NamedTuple):
@@ -274,8 +272,11 @@ def set_up() -> None:
     if STATE.is_symlink() or not os.access(STATE, os.W_OK):
         raise OSError(f"{STATE.absolute()} is not a directory that its user can write to; remove it")
     (STATE / "empty").mkdir(exist_ok=True)
-    for kept in sorted(REPLACED.glob("kept-*"))[:-KEPT_MAX]:
-        remove(kept)
+
+
+def count_kept() -> int:
+    """Return the number of directories .replaced/kept-TIME."""
+    return len([*REPLACED.glob("kept-*")])
 
 
 def write_mark(destination: str, text: str) -> None:
@@ -409,6 +410,7 @@ def times_in(lines: Iterable[str]) -> Iterator[str]:
 
 ACTIONS: tuple[Callable[..., object], ...] = (
     set_up,
+    count_kept,
     write_mark,
     prepare,
     verify,

@@ -353,3 +353,17 @@ def test_the_copy_of_a_live_database_is_never_corrupt(running, settings):
     assert [path.name for path in (running["B"] / "data").iterdir()] == ["app [1].db"]
     with contextlib.closing(sqlite3.connect(running["B"] / name)) as standby:
         assert standby.execute("SELECT count(*) FROM t").fetchone() == rows
+
+
+def test_kept_directories_are_reported_and_never_deleted(nodes):
+    (nodes["A"] / ".synced").touch()
+    kept = [nodes["A"] / f".replaced/kept-{number:02}" for number in range(11)]
+    for directory in kept:
+        directory.mkdir(parents=True)
+    nodes.start("A")
+    nodes.write("A", "1", copied_to="B")
+
+    assert all(directory.exists() for directory in kept)
+    assert "11 directories" in nodes.warning("kept-data")
+    kept[0].rmdir()
+    nodes.site.driver.wait(WarningChanged, lambda report: report.key == "kept-data" and not report.text)
