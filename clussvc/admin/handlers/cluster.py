@@ -62,6 +62,7 @@ from clussvc.linux.syscalls import wall_ms
 from clussvc.membership.fence_levels import order_questions, requirement_warnings
 from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Flag, Listed, Message, Suggestion
@@ -73,6 +74,7 @@ from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
+from clussvc.model.user_input.channel_settings import HEADERS, host_of_clear_credentials
 from clussvc.model.view import LiveView
 from clussvc.model.voting.witness import Witness
 
@@ -326,7 +328,10 @@ class ClusterHandler(Handler):
 
     @makes(api.cluster.set_private)
     def set_private(self, assigned: list[Assigned], reset: list[str]) -> Update:
-        return updates.SetClusterProperties(private=private_changes_of(self.config, assigned, reset))
+        update = updates.SetClusterProperties(private=private_changes_of(self.config, assigned, reset))
+        if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
+            self.risks += _web_hook_risks(self.config, preview.config)
+        return update
 
     @makes(api.cluster.rename)
     def rename(self, new_name: str) -> Update | DeferredUpdate:
@@ -560,3 +565,13 @@ class ClusterHandler(Handler):
 def _may_differ_from_log(view: LiveView) -> bool:
     """Return whether a suspension or a link fault may have begun or ended without a new log entry."""
     return bool(view.suspended or view.links) or view.phase is not NodePhase.MEMBER
+
+
+def _web_hook_risks(before: Config, after: Config) -> list[Risk]:
+    """Return the risk of a web hook that begins to send credentials to a host in clear. Its URL is a secret."""
+    old_host = host_of_clear_credentials(before.setting("NotifyWebhook"), before.setting(HEADERS))
+    new_host = host_of_clear_credentials(after.setting("NotifyWebhook"), after.setting(HEADERS))
+    if new_host in ("", old_host):
+        return []
+    text = f"NotifyWebhook starts with http://, so its login and {HEADERS} would be sent unencrypted. Use https://."
+    return [Risk.of(RiskKind.WEAKENS_PROTECTION, "webhook-unencrypted", text)]

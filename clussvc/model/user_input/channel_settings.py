@@ -5,10 +5,12 @@ Functions raise ValueError with the reason. No message quotes a password or any 
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
+from urllib.parse import urlsplit
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.user_input.notification import mail_recipients, mail_relay
@@ -121,3 +123,22 @@ def web_hook_headers(value: PropertyValue | Sequence[str]) -> dict[str, str]:
             raise ValueError(f"header {number} repeats the name of an earlier one; give each name once")
         headers[name.title()] = text
     return headers
+
+
+def host_of_clear_credentials(url: str, headers: str) -> str:
+    """Return the other host to which a web hook would send headers or a login without TLS, or an empty string.
+
+    A URL that is invalid, or in a file, is not examined.
+    """
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        return ""
+    host = parts.hostname or ""
+    if parts.scheme != "http" or not (headers or parts.username is not None):
+        return ""
+    try:
+        is_local = ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        is_local = host == "localhost"
+    return "" if is_local else host

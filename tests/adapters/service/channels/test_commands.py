@@ -18,6 +18,7 @@ from tests.unit.groups import samples
 from tests.waiting import wait_until
 
 __all__ = ["cluster"]
+NEEDS_FORCE = 7
 
 
 @pytest.fixture(autouse=True)
@@ -125,7 +126,31 @@ def test_typed_headers_are_split_where_a_name_follows_a_comma(cluster):
     ],
 )
 def test_the_password_and_the_headers_are_secrets_in_any_case(cluster, names):
-    cluster("/priv {}=hunter-1 '{}=Team: hunter-2' {}=http://hook.test/hunter-3".format(*names))
+    cluster("/priv {}=hunter-1 '{}=Team: hunter-2' {}=https://hook.test/hunter-3".format(*names))
     shown = [cluster(line) for line in ("/priv", "/export", "/export /nodefaults", "events", "explain /changes")]
     for output in (*shown, linux_style(cluster, "notification show")):
         assert "hunter" not in output and names[1] in output
+
+
+@pytest.mark.parametrize(
+    ("stored", "change"),
+    [
+        ("NotifyWebhook=http://hook.test/hunter", "NotifyWebhookHeaders=Key:hunter"),
+        ("NotifyWebhookHeaders=Key:hunter", "notifywebhook=HTTP://hook.test/hunter"),
+        ("NotifyWebhook=https://ann:hunter@hook.test/", "NotifyWebhook=http://ann:hunter@hook.test/"),
+    ],
+)
+def test_credentials_for_a_web_hook_without_tls_need_consent(cluster, stored, change):
+    linux_style(cluster, f"notification set {stored}")
+    before = cluster.access.config().private
+
+    refusal = linux_style(cluster, f"notification set {change}", status=NEEDS_FORCE)
+    assert "--force" in refusal and "hunter" not in refusal
+    assert before == cluster.access.config().private
+    linux_style(cluster, f"notification set {change} --force")
+    linux_style(cluster, "notification set NotifyWebhookHeaders=Key:other")
+
+
+@pytest.mark.parametrize("url", ["https://hook.test/", "http://localhost:81/", "http://127.0.0.1/", "http://[::1]/"])
+def test_credentials_that_are_encrypted_or_stay_on_the_node_need_no_consent(cluster, url):
+    linux_style(cluster, f"notification set NotifyWebhook={url} NotifyWebhookHeaders=Key:hunter")
