@@ -7,11 +7,13 @@ from typing import Any
 
 from clussvc.admin.many import DryRun
 from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.instances import possible_owners
 from clussvc.global_update.updates import MoveGroup
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, bad_argument
+from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.checkpoints import FORMER_TOPIC, PATHS_TOPIC, checkpoint_id, path_problem
@@ -43,15 +45,16 @@ def path_refusal(
 
 
 def move_to_newest_files(
-    access: ClusterAccess, resource: Resource, paths: Sequence[str], notes: list[str]
+    access: ClusterAccess, resource: Resource, paths: Sequence[str], notes: list[str], risks: list[Risk]
 ) -> MoveGroup | None:
     """Return the move of an idle group to the node with the newest files, if new paths were checkpoints before.
 
     A resource that was deleted and created again has no saved version, so its first node's files replace all others.
+    A possible owner that does not answer is added to ``risks``.
     """
     config = access.config()
     group = config.groups[resource.group]
-    newest = _newest_node(access, config, resource, paths)
+    newest = _newest_node(access, config, resource, paths, risks)
     if newest is None or newest == group.owned:
         return None
     because = f"{config.node_name(newest)} has the newest files of the checkpoints of {resource.name}"
@@ -64,14 +67,27 @@ def move_to_newest_files(
     return None
 
 
-def _newest_node(access: ClusterAccess, config: Config, resource: Resource, paths: Sequence[str]) -> NodeId | None:
+def _newest_node(
+    access: ClusterAccess, config: Config, resource: Resource, paths: Sequence[str], risks: list[Risk]
+) -> NodeId | None:
     ids = {path: checkpoint_id(resource.id, path) for path in paths if not path_problem(path)}
     new = {path: key for path, key in ids.items() if key not in config.checkpoints}
+    if not new:
+        return None
     nodes = {node.name: node.id for node in config.nodes.values() if node.up}
     try:
-        answers = access.inquire({"topic": FORMER_TOPIC, "ids": new}, list(nodes)) if new else {}
+        answers = access.inquire({"topic": FORMER_TOPIC, "ids": new}, list(nodes))
     except ClusterError:
-        return None
+        answers = {}
+    owners = map(config.node_name, possible_owners(config, resource))
+    silent = [name for name in owners if name not in answers or "silent" in answers[name]]
+    # The files of a running resource are the ones in use, whatever the other nodes have.
+    if silent and resource.state is not ResourceState.ONLINE:
+        text = (
+            f"The files of the new checkpoints of {resource.name} cannot be compared with those on "
+            f"{', '.join(silent)}, so older files could replace newer ones. Wait until all possible owners answer."
+        )
+        risks.append(Risk.of(RiskKind.LOSES_DATA, "checkpoints-not-compared", text))
     changes = {name: max(answer["changes"].values()) for name, answer in answers.items() if answer.get("changes")}
     return nodes[max(changes, key=changes.__getitem__)] if changes else None
 

@@ -260,7 +260,7 @@ class ResourceHandler(Handler):
                     )
         raise_if_refused(path_refusal(self.access, resource, paths, self.notes, secret=secret))
         added = updates.SetCheckpoints(resource=resource.id, add=tuple(paths), secret=secret)
-        move = move_to_newest_files(self.access, resource, paths, self.notes)
+        move = move_to_newest_files(self.access, resource, paths, self.notes, self.risks)
         return added if move is None else updates.Batch(updates=(added, move), whole=True)
 
     @makes(api.resource.remove_checkpoints)
