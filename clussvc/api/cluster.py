@@ -131,7 +131,7 @@ def set_witness_store(url: str, credential: str, force: bool = False) -> None:
     """
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
+@OBJECT.change(Role.ADMINISTRATOR, risks=LESS_PROTECTION)
 def set_private(assigned: list[Assigned], reset: list[str]) -> None:
     """Set private properties. Those in ``reset`` are removed."""
 

@@ -173,7 +173,7 @@ def checkpoints(name: str, secret: bool = False) -> list[CheckpointRow]:
     """Return the checkpointed files and directories, or with ``secret`` the encrypted ones."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
+@OBJECT.change(Role.ADMINISTRATOR, risks=OUTAGE)
 def add_checkpoints(name: str, paths: list[str], secret: bool = False) -> None:
     """Add checkpoints: files and directories that follow the resource. ``secret`` ones are encrypted."""
 

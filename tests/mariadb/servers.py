@@ -60,6 +60,7 @@ class Machine:
         settings = (*SMALL, "bind_address=127.0.0.1")
         self.layout = Layout.of({"Folder": str(folder), "Port": port, "Password": "secret", "Settings": settings})
         self.layout.prepare()
+        self.id, self.run_folder = "replica", folder / "run" / "monitor"
         self.server = None
         self.warnings = {}
         self.events = []

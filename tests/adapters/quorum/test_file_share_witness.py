@@ -50,7 +50,7 @@ def refused(tmp_path: Path, *, cluster: str = CLUSTER, force: bool = True, path:
         prepare_witness(
             path or str(tmp_path), "f" * 16, cluster=cluster, name="OTHER", nodes=(), writer=writer(9), force=force
         )
-    assert caught.value.code == "witness-refused"
+    assert caught.value.code == ("witness-refused" if force else "witness-doubtful")
     return caught.value
 
 
@@ -218,7 +218,7 @@ def test_a_share_served_by_this_machine_is_refused_at_any_address(monkeypatch: p
 
 
 def test_a_local_directory_requires_force(tmp_path: Path) -> None:
-    assert "use --force" in refused(tmp_path, force=False).message
+    assert "choose another share" in refused(tmp_path, force=False).message
 
 
 def test_the_worker_answers_queries_and_checks_the_share(witness: Witness) -> None:

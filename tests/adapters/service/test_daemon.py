@@ -205,7 +205,7 @@ def test_waiting_for_an_operation_returns_when_it_is_done(one: Machine) -> None:
             assert client.call("Group", "status", "SQL")[0]["state"] == wanted.capitalize()
         client.change("Cluster", "renew_log")
         assert client.wait_for("quorum change", limit_s=LIMIT_S)["progress"] == "done"
-    stopped = one.cluster("node", "/stop", "/wait")
+    stopped = one.cluster("node", "/stop", "/wait", "/yes")
 
     assert (stopped.returncode, "has stopped" in stopped.stdout) == (0, True), stopped.stdout + stopped.stderr
 

@@ -63,6 +63,7 @@ CALLS = {
     **{f"properties.{name}": {"name": "Port"} for name in ("latest", "is_stored", "__getitem__", "__delitem__")},
     **{name: {"name": "Port", "value": 1} for name in ("add_property", "__setattr__", "properties.__setitem__")},
     **{name: {} for name in ("forget", "address_of_group", "properties.__iter__", "process.describe_end")},
+    "server_certificate": {},
     "__getattr__": {"name": "Port"},
     "properties.__contains__": {"name": "Port"},
     "properties.get": {"name": "Port", "default": None},
