@@ -56,8 +56,8 @@ def roll_back(
     ready_timeout_s: float | None = None,
     restore_secrets: bool = False,
 ) -> OperationRow:
-    """Like :meth:`apply`, for an earlier revision of a group. By default that is the previous one. Secrets and
-    certificates that were changed since are kept, unless ``restore_secrets`` is set.
+    """Like :meth:`apply`, for an earlier revision of a group. By default that is the previous one. Without
+    ``restore_secrets``, changed secrets and certificates stay, and removed secrets do not return.
     """
 
 

@@ -20,6 +20,9 @@ _PEM_BEGIN: Final = "-----BEGIN "
 _PEM_END: Final = "-----END "
 _URL_REST: Final = re.compile(r"@[^\s/?]*")
 
+Item = tuple[str, str]
+"""A case-folded property name, and a variable or a file in that property. The latter is empty for a whole property."""
+
 
 def with_newer_secrets(values: Mapping[str, Any], newer: Mapping[str, Any], whole: Collection[str]) -> dict[str, Any]:
     """Return private properties in which each secret that ``newer`` has too has its value from there.
@@ -32,6 +35,33 @@ def with_newer_secrets(values: Mapping[str, Any], newer: Mapping[str, Any], whol
     }
 
 
+def items_in(values: Mapping[str, Any], among: Collection[str]) -> set[Item]:
+    """Return the variables, files and other values that the properties ``among`` consist of."""
+    return {item for name, value in values.items() if name in among for item in _items_of(name, value)}
+
+
+def without_items(values: Mapping[str, Any], removed: Collection[Item]) -> dict[str, Any]:
+    """Return private properties without these items, and without the properties of which nothing is then left."""
+    remaining = {}
+    for name, value in values.items():
+        items = _items_of(name, value)
+        kept = [part for item, part in items.items() if item not in removed]
+        if len(kept) == len(items):
+            remaining[name] = value
+        elif kept:
+            remaining[name] = kept
+    return remaining
+
+
+def _items_of(name: str, value: Any) -> dict[Item, Any]:
+    is_list = isinstance(value, list | tuple)
+    if is_list and name in (FILES, SECRET_FILES):
+        return {(name.casefold(), parse_item(item).path): item for item in value}
+    if is_list and name in (ENVIRONMENT, SECRET_ENVIRONMENT):
+        return {(name.casefold(), item.partition("=")[0]): item for item in value}
+    return {(name.casefold(), ""): value}
+
+
 def _merged(name: str, value: Any, newer: Any, *, is_secret: bool) -> Any:
     if not isinstance(value, list | tuple) or not isinstance(newer, list | tuple):
         is_text = isinstance(value, str) and isinstance(newer, str)
@@ -41,8 +71,6 @@ def _merged(name: str, value: Any, newer: Any, *, is_secret: bool) -> Any:
         return [_merged_file(item, contents, is_secret=is_secret) for item in value]
     if is_secret and name not in (ENVIRONMENT, SECRET_ENVIRONMENT):
         return newer
-    # A container's Environment is masked as a whole, but holds the ordinary settings of a release.
-    is_secret = is_secret and name != ENVIRONMENT
     items = {item.partition("=")[0]: item for item in newer}
     return [_merged(name, item, items.get(item.partition("=")[0], item), is_secret=is_secret) for item in value]
 

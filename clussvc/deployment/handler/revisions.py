@@ -12,7 +12,7 @@ from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, WISH, Plain
 from clussvc.api.requests import encoded
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
-from clussvc.deployment.handler.newest_secrets import with_newer_secrets
+from clussvc.deployment.handler.newest_secrets import Item, items_in, with_newer_secrets, without_items
 from clussvc.deployment.rules import abandoned_revision
 from clussvc.global_update.audit_trail import value_change
 from clussvc.global_update.instances import resource_instances
@@ -27,6 +27,7 @@ from clussvc.model.resources.deployments import APPLIED, RUNNING, Revision, in_e
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests, with_files
+from clussvc.model.user_input.programs import ENVIRONMENT
 
 if TYPE_CHECKING:
     from clussvc.deployment.results import Outcome, RevisionRow
@@ -197,19 +198,45 @@ def is_same(first: Content, second: Content) -> bool:
 
 
 def with_newest_secrets(config: Config, group: Group, revision: Revision) -> Content:
-    """Return the content of a revision in which each secret has the last value that it had since."""
+    """Return the content of a revision with the last value of each secret, and without those removed since."""
     content = dict(_expanded(config, group, unpack(revision.content)))
-    later = [unpack(one.content) for one in group.revisions if one.took_effect and one.number > revision.number]
-    for newer in (*later, content_of(config, group)):
-        for key, stored in _expanded(config, group, newer).items():
-            if key in content:
-                content[key] = _with_secrets_of(content[key], stored)
+    later = [one for one in group.revisions if one.took_effect and one.number > revision.number]
+    steps = [(_expanded(config, group, unpack(one.content)), bool(one.restores)) for one in later]
+    steps.append((_expanded(config, group, content_of(config, group)), False))
+    for key, stored in content.items():
+        versions = [(newer[key], is_rollback) for newer, is_rollback in steps if key in newer]
+        content[key] = _after_versions(stored, versions)
     return content
+
+
+def _after_versions(stored: Stored, versions: Sequence[tuple[Stored, bool]]) -> Stored:
+    """Apply the changes of secrets in an object's later versions, each paired with whether a rollback made it."""
+    removed: set[Item] = set()
+    previous = stored
+    for newer, is_rollback in versions:
+        if not is_rollback:  # A rollback revokes nothing, so that a second one can undo it.
+            removed |= items_in(previous.entry.get(PARAMETERS, {}), _secret_names(previous))
+        values = newer.entry.get(PARAMETERS, {})
+        removed -= items_in(values, values.keys())
+        stored = _with_secrets_of(stored, newer)
+        previous = newer
+    remaining = without_items(stored.entry.get(PARAMETERS, {}), removed)
+    return stored._replace(entry={**stored.entry, PARAMETERS: remaining})
+
+
+def _secret_names(stored: Stored) -> set[str]:
+    """Return the properties that a rollback treats as wholly secret.
+
+    A container's Environment is always masked, but holds the ordinary settings of a release unless it is marked.
+    """
+    marks = {name.casefold() for name in stored.entry.get(SECRET_PROPERTIES, ())}
+    return {name for name in stored.secret if name != ENVIRONMENT or name.casefold() in marks}
 
 
 def _with_secrets_of(stored: Stored, newer: Stored) -> Stored:
     values = stored.entry.get(PARAMETERS, {})
-    merged = with_newer_secrets(values, newer.entry.get(PARAMETERS, {}), {*stored.secret, *newer.secret})
+    whole = _secret_names(stored) | _secret_names(newer)
+    merged = with_newer_secrets(values, newer.entry.get(PARAMETERS, {}), whole)
     entry = {**stored.entry, PARAMETERS: merged}
     # A value that is carried over must stay masked.
     if marks := [

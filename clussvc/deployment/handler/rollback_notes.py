@@ -14,7 +14,7 @@ from clussvc.model.security.secrets import embedded_secrets
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in
 from clussvc.model.user_input.file_digests import with_files
-from clussvc.model.user_input.programs import SECRET_ENVIRONMENT
+from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
 
 
 def restored_secrets_notes(before: Config, after: Config, group: Group, *, itemize: bool) -> Iterator[str]:
@@ -28,19 +28,24 @@ def restored_secrets_notes(before: Config, after: Config, group: Group, *, itemi
 
 
 def kept_secrets_notes(after: Config, group: Group, content: revisions.Content, *, itemize: bool) -> Iterator[str]:
-    """Name the secrets and certificates that stay newer than those in the ``content`` of the restored revision."""
+    """Name the secrets and certificates in the ``content`` of the restored revision that do not return."""
     for resource in after.resources_of(group.id):
         stored = content[resource.id].entry.get(PARAMETERS, {}) if resource.id in content else {}
         values = with_files(stored, group.revision_files)
         private = {name: tuple(value) if isinstance(value, list) else value for name, value in values.items()}
         older = _secrets_of(after, replace(resource, private=private), itemize)
-        names = [
-            name for name, value in _secrets_of(after, resource, itemize).items() if older.get(name, value) != value
-        ]
+        newer = _secrets_of(after, resource, itemize)
+        names = [name for name, value in newer.items() if older.get(name, value) != value]
         if names:
             yield (
                 f"'{resource.name}' keeps these newer secrets and certificates: {', '.join(names)}. "
                 "To roll them back too, add --restore-secrets."
+            )
+        removed = [name for name in older if name not in newer]
+        if removed:
+            yield (
+                f"'{resource.name}' stays without these secrets, which were removed since: {', '.join(removed)}. "
+                "To bring them back, add --restore-secrets."
             )
 
 
@@ -55,6 +60,8 @@ def _secrets_of(config: Config, resource: Resource, itemize: bool) -> dict[str, 
                     secrets[file.path] = file.content
         elif may_itemize and name == SECRET_ENVIRONMENT and isinstance(value, tuple):
             secrets |= {item.partition("=")[0]: item for item in value}
+        elif itemize and name == ENVIRONMENT and name in secret_names and isinstance(value, tuple):
+            secrets |= {f"{name}.{item.partition('=')[0]}": item for item in value}
         elif name in secret_names:
             secrets[name] = value
         elif embedded_secrets(value):

@@ -87,13 +87,53 @@ def test_a_rollback_keeps_newer_secrets_unless_it_is_asked(restore_secrets, expe
     assert values_of(world) == values_of(Deployed(version(1, expected)))
 
 
-def test_a_secret_that_was_removed_returns_with_its_last_value():
-    without = release("SHOP", line="/v3", SecretEnvironment={"OTHER": "other-value"})
-    world = Deployed(version(1, "first-value"), version(2, "second-value"), without)
+def test_a_rollback_keeps_the_variables_of_a_list_that_is_marked_as_secret():
+    documents = [release("SHOP", line=f"/v{number}", Environment={"LICENSE": f"value-{number}"}) for number in (1, 2)]
+    for document in documents:
+        document["groups"]["SHOP"]["Resources"]["SHOP-app"]["SecretProperties"] = ["Environment"]
+    world = Deployed(*documents)
+
+    notes = rollback_notes(world, "SHOP")
+    world.run(api.deployment.roll_back("SHOP"))
+
+    assert (values_of(world)["CommandLine"], values_of(world)["Environment"]) == ("/v1", ("LICENSE=value-2",))
+    assert "Environment.LICENSE" in notes
+    assert "--restore-secrets" in notes
+
+
+@pytest.mark.parametrize("left", [{}, {"SAME": "never-rotated"}])
+def test_a_removed_secret_returns_only_on_request(left):
+    without = release("SHOP", line="/v2", SecretEnvironment=left, SecretConfigFiles={})
+    world = Deployed(version(1, "first-value"), without)
+    expected = tuple(f"{name}={value}" for name, value in left.items())
+
+    notes = rollback_notes(world, "SHOP")
+    world.run(api.deployment.roll_back("SHOP"))
+
+    assert (values_of(world)["CommandLine"], values_of(world).get("SecretEnvironment", ())) == ("/v1", expected)
+    assert not values_of(world).get("SecretConfigFiles")
+    assert all(text in notes for text in ("PGPASSWORD", "/run/tls.key", "--restore-secrets"))
+    world.run(api.deployment.roll_back("SHOP", 1, restore_secrets=True))
+    assert values_of(world) == values_of(Deployed(version(1, "first-value")))
+
+
+def test_a_secret_that_was_removed_and_set_again_has_its_last_value():
+    without = release("SHOP", line="/v2", SecretEnvironment={"OTHER": "other-value"})
+    world = Deployed(version(1, "first-value"), without, version(3, "second-value"))
 
     world.run(api.deployment.roll_back("SHOP", 1))
 
     assert values_of(world) == values_of(Deployed(version(1, "second-value")))
+
+
+def test_a_second_rollback_returns_the_secret_that_the_first_one_removed():
+    world = Deployed(release("SHOP"), release("SHOP", line="/v2", SecretEnvironment={"NEW": "new-value"}))
+
+    world.run(api.deployment.roll_back("SHOP"))
+    assert "SecretEnvironment" not in values_of(world)
+    world.run(api.deployment.roll_back("SHOP"))
+
+    assert values_of(world)["SecretEnvironment"] == ("NEW=new-value",)
 
 
 def test_a_password_is_not_sent_to_another_server():
