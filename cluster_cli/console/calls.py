@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
-from clussvc.model.security.secrets import MASK, looks_secret, masked_text
+from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret, masked_text
 from clussvc.model.user_input.programs import split_entry
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import Parameter, commands_of
@@ -87,12 +87,19 @@ class Call:
             return self.command.call(session, self._values)
 
     def line(self, *, reason: str, force: bool, secret: Collection[str]) -> str:
-        """Return the Linux-style command for a shell. The ``secret`` properties and all other secrets are masked."""
+        """Return the Linux-style command for a shell.
+
+        The ``secret`` properties and all other secrets are read from a file where possible, and otherwise masked.
+        """
         hidden = {name.casefold() for name in (*secret, *self._values.get("secret", ()))}
         arguments: list[str] = []
         options: list[str] = []
+        secret_files: list[str] = []
         is_ambiguous = False
         for parameter, text, value in self._typed:
+            if isinstance(value, Assigned) and _is_secret(value, hidden) and self._can_read_from_file(value):
+                secret_files += _option(properties.SECRET_FILE.flags[0], f"{value.name}=FILE")
+                continue
             word = _masked(text, value, hidden)
             if isinstance(value, Assigned) and value.format == LIST_FORMAT and split_list(value.text) != value.parts:
                 return _NO_EQUIVALENT.format(name=value.name)
@@ -103,11 +110,17 @@ class Call:
             else:
                 arguments.append(word)
                 is_ambiguous |= word.startswith("-") or (word.startswith("/") and parameter.kind.name != "file")
+        options += secret_files
         if self.command.effect != "query":
             options += _option("--reason", masked_text(reason)) if reason else []
             options += ["--force"] if force else []
         words = [*options, "--", *arguments] if is_ambiguous else [*arguments, *options]
         return shlex.join(["cluster", *self.command.path, *words])
+
+    def _can_read_from_file(self, setting: Assigned) -> bool:
+        """Return whether --secret-file can give a setting. It gives only private properties, and no empty value."""
+        is_common = setting.name.casefold() == SECRET_PROPERTIES.casefold()  # Its name looks like that of a secret.
+        return properties.SECRET_FILE in self.command.parameters and bool(setting.text) and not is_common
 
     def _is_plain_setting(self, parameter: Parameter, value: Any) -> bool:
         """Return whether a private property can do without --parameter, because no common one has its name."""
@@ -123,11 +136,15 @@ def _setting(given: Mapping[str, Any]) -> Assigned:
     raise unknown_request()
 
 
+def _is_secret(setting: Assigned, hidden: Collection[str]) -> bool:
+    list_name, _ = split_entry(setting.name)
+    return any(name.casefold() in hidden or looks_secret(name, setting.text) for name in (setting.name, list_name))
+
+
 def _masked(text: str, value: object, hidden: Collection[str]) -> str:
     if not isinstance(value, Assigned):
         return masked_text(text)
-    list_name, _ = split_entry(value.name)
-    if any(name.casefold() in hidden or looks_secret(name, value.text) for name in (value.name, list_name)):
+    if _is_secret(value, hidden):
         return f"{value.name}={MASK}"
     if value.format == LIST_FORMAT:
         return f"{value.name}={joined(masked_text(item, is_value=True) for item in value.parts)}"

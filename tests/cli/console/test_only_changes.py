@@ -87,7 +87,7 @@ def test_one_secret_file_is_replaced(console, page):
     edit_program(page)
     page.get_by_label("/etc/a.key", exact=True).fill("line one\nline two\n")
     press(page, "Review")
-    expect_text(page, "SecretConfigFiles./etc/a.key=***", "dialog")
+    expect_text(page, "--secret-file SecretConfigFiles./etc/a.key=FILE", "dialog")
     expect(page.locator("dialog").last).not_to_contain_text("line one")
     confirm(page)
 

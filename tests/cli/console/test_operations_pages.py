@@ -373,7 +373,7 @@ def test_notifications_are_set_up_and_tested(console, page):
     page.get_by_label("NotifyMailUser", exact=True).fill("alerts")
     page.get_by_label("NotifyMailPassword", exact=True).fill("hunter2, or so")
     press(page, "Review")
-    expect_text(page, "NotifyMailPassword=***", "dialog")
+    expect_text(page, "--secret-file NotifyMailPassword=FILE", "dialog")
     expect(page.locator("dialog").last).not_to_contain_text("hunter2")
     confirm(page)
     expect_text(page, "alerts")

@@ -299,11 +299,11 @@ def test_a_quorum_disk_with_data_is_not_overwritten(page):
 def test_secrets_are_masked_in_the_equivalent_command(page):
     settings = ["password=one", "plain=two", "url=https://ann:three@example.com/"]
     first = call("group set", group="APP", settings=settings, private=True, secret="plain")
-    shown = "cluster group set APP 'password=***' 'plain=***' 'url=https://ann:***@example.com/' --private"
+    shown = "cluster group set APP 'url=https://ann:***@example.com/' --private --secret plain"
 
-    assert page.run(first)["command"] == f"{shown} --secret plain"
+    assert page.run(first)["command"] == f"{shown} --secret-file password=FILE --secret-file plain=FILE"
     later = call("group set", group="APP", settings="plain=four", private=True)
-    assert page.run(later, whatif=True)["command"] == "cluster group set APP 'plain=***' --private"
+    assert page.run(later, whatif=True)["command"] == "cluster group set APP --private --secret-file plain=FILE"
 
 
 def test_several_commands_are_one_change(page):
