@@ -1,7 +1,8 @@
 """Form fields, derived from property tables, type declarations and templates.
 
 A declaration has a kind, a range and a description. Units are those of the Linux-style commands. The meanings of small
-numbers are read from the description, which follows the convention "0: never. 1: always.".
+numbers are read from the description, which follows the convention "0: never. 1: always.". An access
+list is recognised by the ",grant," in its description.
 """
 
 from __future__ import annotations
@@ -104,6 +105,8 @@ class Field:
     """It is shown with the required values, although it is optional."""
     multiline: bool = False
     """The values of its entries are the contents of files."""
+    triples: bool = False
+    """It is an access list, which stores each entry ``WHO,grant,RIGHT`` as three items."""
 
 
 def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]]:
@@ -177,6 +180,7 @@ def _field(name: str, kind: str, doc: str, default: object, maximum: int, *, req
         default=-1 if default == DWORD_MAX else default,
         required=required,
         choices=choices,
+        triples=control == "list" and ",grant," in doc,
         automatic=bool(re.search(r"\bSet (automatically|by|at|to)\b", doc)),
     )
 

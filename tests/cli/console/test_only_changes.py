@@ -81,6 +81,20 @@ def test_a_new_secret_variable_does_not_replace_that_of_someone_else(console, pa
     assert ("KEY=mine",) == stored(console)["SecretEnvironment"]
 
 
+def test_one_line_is_one_entry_of_an_access_list(console, page):
+    values = ("ShareName=data", "Path=/srv/data", "Access=192.0.2.7,deny,F,192.0.2.0/24,grant,C")
+    console.command("res", "Export", "/create", "/group:APP", "/type:NFS Share")
+    console.command("res", "Export", "/priv", *values)
+    press(page, "APP", "link")
+    press(page, "Edit Export")
+    field = page.locator("textarea[name=Access]")
+
+    expect(field).to_have_value("192.0.2.7,deny,F\n192.0.2.0/24,grant,C")
+    field.fill("192.0.2.7,deny,F\n192.0.2.0/24, grant, R\n")
+    save(page)
+    assert ("192.0.2.7", "deny", "F", "192.0.2.0/24", "grant", "R") == stored(console, "Export")["Access"]
+
+
 def test_one_secret_file_is_replaced(console, page):
     store(console, **{"SecretConfigFiles./etc/a.key": "old\n", "SecretConfigFiles./etc/b.key": "other\n"})
     other = stored(console)["SecretConfigFiles"][1]

@@ -3,7 +3,7 @@
 import { capitalized } from "../core/format.js";
 import { checkbox, choice, field, fill, h, notice, propertyName } from "../widgets/index.js";
 import { Entries } from "./entries.js";
-import { MASK, displayed, fieldText, textOf } from "./values.js";
+import { MASK, displayed, entriesOf, fieldText, textOf } from "./values.js";
 
 const EXAMPLES = { ms: "30 s or 10 min", s: "30 s or 10 min", min: "2 h or -30 min", h: "6 h or 2 d" };
 const ON = ["1", "true", "yes", "on"];
@@ -11,8 +11,8 @@ const LINE_BREAK = "⏎"; // It stands for a line break inside an item of a list
 
 let listCount = 0;
 
-const lineOf = (item) => item.replace(/\r\n?|\n/g, LINE_BREAK);
-const itemsOf = (value) => (Array.isArray(value) ? value : []);
+const lineOf = (entry) => entry.join(",").replace(/\r\n?|\n/g, LINE_BREAK);
+const linesOf = (spec, value) => entriesOf(spec, value).map(lineOf);
 
 function inputFor(spec, stored) {
   const placeholder = fieldText(spec, spec.default);
@@ -99,7 +99,7 @@ export class Control {
     if (control === "flag") return ON.includes(textOf(this.stored ?? fallback).toLowerCase()) ? "1" : "0";
     if (control === "choice") return textOf(this.stored ?? fallback ?? this.spec.choices[0][0]);
     if (control === "secret" || this.stored === MASK) return "";
-    return Array.isArray(this.stored) ? this.stored.map(lineOf).join("\n") : fieldText(this.spec, this.stored);
+    return Array.isArray(this.stored) ? linesOf(this.spec, this.stored).join("\n") : fieldText(this.spec, this.stored);
   }
 
   get text() {
@@ -118,12 +118,13 @@ export class Control {
     return this.spec.control === "secret" ? this.text : this.text.trim();
   }
 
-  // One line is one item. A line that was not touched gives exactly the stored item.
+  // One line is one entry. A line that was not touched gives exactly the stored items.
   items() {
-    const stored = new Map(itemsOf(this.stored).map((item) => [lineOf(item), item]));
-    const hasBreaks = [...stored].some(([line, item]) => line !== item);
-    const typed = (line) => (hasBreaks ? line.trim().replaceAll(LINE_BREAK, "\n") : line.trim());
-    return this.text.split("\n").map((line) => stored.get(line) ?? typed(line)).filter(Boolean);
+    const stored = new Map(entriesOf(this.spec, this.stored).map((entry) => [lineOf(entry), entry]));
+    const hasBreaks = [...stored].some(([line, entry]) => line !== entry.join(","));
+    const typedItem = (text) => (hasBreaks ? text.trim().replaceAll(LINE_BREAK, "\n") : text.trim());
+    const typed = (line) => (this.spec.triples ? line.split(",") : [line]).map(typedItem);
+    return this.text.split("\n").flatMap((line) => stored.get(line) ?? typed(line)).filter(Boolean);
   }
 
   get edited() {
@@ -140,7 +141,7 @@ export class Control {
   rebase(stored) {
     if (JSON.stringify(stored) === JSON.stringify(this.stored)) return;
     const { edited, text } = this;
-    const [before, now] = [this.stored, stored].map((value) => itemsOf(value).map(lineOf));
+    const [before, now] = [this.stored, stored].map((value) => linesOf(this.spec, value));
     this.stored = stored;
     this.showStored();
     if (!edited) return;

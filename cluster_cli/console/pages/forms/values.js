@@ -12,8 +12,16 @@ export function textOf(value) {
   return value === UNSET ? "-1" : String(value ?? "");
 }
 
+// The entries of a list, each as the items that are stored for it. An entry of an access list has three.
+export function entriesOf({ triples }, value) {
+  const items = Array.isArray(value) ? value : [];
+  const size = triples ? 3 : 1;
+  return items.flatMap((_, index) => (index % size ? [] : [items.slice(index, index + size)]));
+}
+
 // The text of a field for a stored value: with its unit, and with a word instead of -1.
-export function fieldText({ unit, unset, signed }, value) {
+export function fieldText({ unit, unset, signed, triples }, value) {
+  if (triples && Array.isArray(value)) return entriesOf({ triples }, value).map((entry) => entry.join(",")).join("\n");
   const text = textOf(value);
   if (unset && text === "-1") return unset;
   if (!unit || !(signed ? /^-?\d+$/ : /^\d+$/).test(text)) return text;
