@@ -228,6 +228,9 @@ class ClusterAccess(Protocol):
     def server_authority(self, service: str) -> str:
         """Return the certificate authority (PEM) of the servers that are the instances of this resource."""
 
+    def keyed_digest(self, text: str) -> str:
+        """Return a digest that is the same on all nodes, and that cannot be computed without the cluster's keys."""
+
     def certificate_ends(self) -> Mapping[str, str]:
         """Return certificate expiry dates: of the ``authority``, and by name of this node and the nodes it
         has reached.

@@ -63,6 +63,7 @@ _READ_ONLY_METHODS: Final = (
     "claims",
     "check_config",
     "fence_agent",
+    "keyed_digest",
     "certificate_ends",
     "round_trips_ms",
 )

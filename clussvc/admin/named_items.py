@@ -48,6 +48,14 @@ def has_item(stored: PropertyValue | None, name: str) -> bool:
     return True
 
 
+def items_named(stored: PropertyValue | None, name: str) -> tuple[str, ...]:
+    """Return the items that ``LIST.NAME`` addresses. A server's parameter can have several."""
+    if not has_item(stored, name):
+        return ()
+    others = set(with_item(stored, name, None) or ())
+    return tuple(item for item in _items(stored) if item not in others)
+
+
 def _items(stored: PropertyValue | None) -> tuple[str, ...]:
     return stored if isinstance(stored, tuple) else (stored,) if isinstance(stored, str) and stored else ()
 

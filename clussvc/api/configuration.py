@@ -49,6 +49,13 @@ def secret_names(kind: str, name: str = "") -> dict[str, list[str]]:
     """Return the names of the items in each secret list of an object, such as ``SecretEnvironment``."""
 
 
+@OBJECT.query(Role.ADMINISTRATOR)
+def secret_fingerprints(kind: str, name: str = "") -> dict[str, str]:
+    """Return a keyed digest of each masked private property of an object, and of each item such as
+    ``SecretEnvironment.KEY``, for :meth:`check_values`.
+    """
+
+
 @OBJECT.query()
 def compare(
     document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False

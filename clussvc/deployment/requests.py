@@ -33,7 +33,7 @@ def apply(
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("common", "private"), risks=ANY_RISK)
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("common", "private", "based_on"), risks=ANY_RISK)
 def set_properties(
     name: str,
     common: list[Assigned] | None = None,

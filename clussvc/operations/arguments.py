@@ -59,7 +59,7 @@ def public(declared: StartType[Any], arguments: Plain) -> str:
 
 def redactor_of(declared: StartType[Any], arguments: Plain) -> Redactor:
     """Return a redactor for the secret arguments that are texts, or lists of NAME=VALUE."""
-    values = [arguments[name] for name in declared.secret]
+    values = [arguments.get(name) for name in declared.secret]  # An earlier release may not have known one.
     entries = [entry for value in values if isinstance(value, list) for entry in value if isinstance(entry, str)]
     texts = [value for value in values if isinstance(value, str)]
     return Redactor([*texts, *(entry.partition("=")[2] for entry in entries)])

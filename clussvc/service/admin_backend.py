@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hmac
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -162,6 +163,10 @@ class AdminBackend:
 
     def server_authority(self, service: str) -> str:
         return trusted_authorities(self._parts.keys.read(), service)
+
+    def keyed_digest(self, text: str) -> str:
+        key = hmac.digest(self._parts.keys.read().files["heartbeat.key"], b"clussvc keyed digest", "sha256")
+        return hmac.digest(key, text.encode(), "sha256").hex()
 
     def certificate_ends(self) -> Mapping[str, str]:
         config, own = self.config(), self._parts.certificates.expiry_dates()

@@ -10,6 +10,7 @@ starts it, unless ``runs_operations`` is False.
 from __future__ import annotations
 
 import hashlib
+import hmac
 import itertools
 import threading
 import time
@@ -389,6 +390,9 @@ class FakeAccess:
 
     def server_authority(self, service: str) -> str:
         return f"authority of {service}\n"
+
+    def keyed_digest(self, text: str) -> str:
+        return hmac.digest(b"key of the fake cluster", text.encode(), "sha256").hex()
 
     def certificate_ends(self) -> Mapping[str, str]:
         return {"authority": "2035-12-30", "NODE1": "2035-12-30"}

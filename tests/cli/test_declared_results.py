@@ -84,6 +84,7 @@ ARGUMENTS = {
     "Fence.agent": ("fence_apc",),
     "Fence.test": ("PDU",),
     "Configuration.check_values": ([{"kind": "cluster", "name": "Parameters/Unset"}],),
+    "Configuration.secret_fingerprints": ("resource", "App"),
     "Configuration.secret_names": ("resource", "App"),
     "Configuration.suppose": ([api.group.offline("SQL")],),
     "EventStream.poll": (0, 500, 0),

@@ -93,12 +93,18 @@ class ConfigurationHandler(Handler):
 
     def _expectations(self, shown: list[Shown]) -> list[ExpectValue]:
         config = self.config
-        return [raise_if_refused(shown_values.expectation(config, one)) for one in shown]
+        return [raise_if_refused(shown_values.expectation(config, one, self.access)) for one in shown]
 
     @answers(api.configuration.secret_names)
     def secret_names(self, kind: str, name: str = "") -> dict[str, list[str]]:
         config = self.config
         return shown_values.secret_names(config, raise_if_refused(shown_values.object_of(config, kind, name)))
+
+    @answers(api.configuration.secret_fingerprints)
+    def secret_fingerprints(self, kind: str, name: str = "") -> dict[str, str]:
+        config = self.config
+        obj = raise_if_refused(shown_values.object_of(config, kind, name))
+        return shown_values.secret_fingerprints(config, obj, self.access)
 
     @answers(api.configuration.compare)
     def compare(

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
+
 from clussvc.admin import named_items
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Shown
 from clussvc.global_update.expectations import changed_meanwhile, digest_of, editable_values, find_object, value_named
 from clussvc.global_update.object_values import PRIVATE, ConfigObject
-from clussvc.global_update.secret_values import shown_private, wholly_secret
+from clussvc.global_update.secret_values import holding_secrets, shown_private, wholly_secret
 from clussvc.global_update.updates import ExpectValue
 from clussvc.model import reports
 from clussvc.model.config import Config, Resource
@@ -15,6 +17,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.mask import MASK
+from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.known_types import find_type
 
 
@@ -27,8 +30,8 @@ def object_of(config: Config, kind: str, name: str) -> ConfigObject | Report:
     return obj
 
 
-def expectation(config: Config, shown: Shown) -> ExpectValue | Report:
-    """Return the update that expects the stored value, or a refusal if a listing would no longer show the same."""
+def expectation(config: Config, shown: Shown, access: ClusterAccess) -> ExpectValue | Report:
+    """Return the update that expects the stored value, or a refusal if that is no longer the one that was shown."""
     obj = object_of(config, shown.kind, shown.object)
     if isinstance(obj, Report):
         return obj
@@ -44,6 +47,8 @@ def expectation(config: Config, shown: Shown) -> ExpectValue | Report:
         listed = value_named(stored | masked, name)
     if plain(listed) != plain(shown.value):
         return changed_meanwhile(shown.object, shown.name)
+    if shown.fingerprint and shown.fingerprint != _fingerprint(config, obj, private_name, access):
+        return changed_meanwhile(shown.object, shown.name)
     return ExpectValue(kind=shown.kind, subject=shown.object, name=name, digest=digest_of(value_named(stored, name)))
 
 
@@ -52,6 +57,28 @@ def secret_names(config: Config, obj: ConfigObject) -> dict[str, list[str]]:
     info = _type_of(config, obj)
     lists = [name for name in sorted(wholly_secret(config, obj)) if named_items.list_of(info, f"{name}.NAME")]
     return {name: named_items.item_names(name, obj.private[name]) for name in lists}
+
+
+def secret_fingerprints(config: Config, obj: ConfigObject, access: ClusterAccess) -> dict[str, str]:
+    """Return the fingerprints of the private properties that hold secrets, and of the items in secret lists."""
+    names = sorted(holding_secrets(config, obj))
+    for list_name, items in secret_names(config, obj).items():
+        names += [f"{list_name}.{item}" for item in items]
+    return {name: _fingerprint(config, obj, name, access) for name in names}
+
+
+def _fingerprint(config: Config, obj: ConfigObject, name: str, access: ClusterAccess) -> str:
+    """Return a keyed digest of a private property or an item.
+
+    It covers the object and the property, so that a guess cannot be tested by storing it somewhere else.
+    """
+    list_name = named_items.list_of(_type_of(config, obj), name)
+    property_name = list_name or name
+    value = value_named(dict(obj.private), property_name)
+    if list_name:
+        value = named_items.items_named(value, name)
+    owner = "" if isinstance(obj, Config) else obj.name
+    return access.keyed_digest(json.dumps([type(obj).__name__, owner, property_name.casefold(), value]))
 
 
 def _type_of(config: Config, obj: ConfigObject) -> TypeDeclaration | None:

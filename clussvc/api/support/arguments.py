@@ -42,6 +42,8 @@ class Shown:
     """Its name in the event history, such as ``Description``, ``Parameters/CommandLine`` or ``PreferredOwners``."""
     value: Any = None
     """None if it was not set. Secrets are masked, also an item such as ``Parameters/SecretEnvironment.KEY``."""
+    fingerprint: str = ""
+    """From ``Configuration.secret_fingerprints``. Without it, a change of a masked secret is not noticed."""
 
 
 def assigned(name: str, value: object) -> Assigned:

@@ -81,6 +81,20 @@ def test_a_new_secret_variable_does_not_replace_that_of_someone_else(console, pa
     assert ("KEY=mine",) == stored(console)["SecretEnvironment"]
 
 
+def test_a_secret_that_someone_else_has_changed_is_not_overwritten(console, page):
+    store(console, SecretEnvironment=SECRETS)
+    edit_program(page)
+    page.get_by_label("DB_PASSWORD", exact=True).fill("mine")
+    store(console, **{"SecretEnvironment.DB_PASSWORD": "theirs"})
+    press(page, "Review")
+
+    expect_text(page, "Someone else changed SecretEnvironment.DB_PASSWORD", "dialog [role=alert]")
+    assert "DB_PASSWORD=theirs" in stored(console)["SecretEnvironment"]
+    store(console, **{"SecretEnvironment.API_KEY": "other"})
+    save(page)
+    assert ("DB_PASSWORD=mine", "API_KEY=other") == stored(console)["SecretEnvironment"][:2]
+
+
 def test_one_line_is_one_entry_of_an_access_list(console, page):
     values = ("ShareName=data", "Path=/srv/data", "Access=192.0.2.7,deny,F,192.0.2.0/24,grant,C")
     console.command("res", "Export", "/create", "/group:APP", "/type:NFS Share")

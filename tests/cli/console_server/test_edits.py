@@ -85,6 +85,61 @@ def test_a_deployment_compares_again_once_it_has_locked_the_group(page, monkeypa
     assert "theirs" == page.access.config().resource_named("P").private["CommandLine"]
 
 
+def set_private(page, name, value, resource="P", **options):
+    return page.run(call("resource set", resource=resource, settings=[{"name": name, "value": value}]), **options)
+
+
+def fingerprints(page, resource="P"):
+    return page.send({"ask": ["Configuration", "secret_fingerprints", "resource", resource]})
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "masked"),
+    [
+        ("SecretEnvironment.KEY", "old-value", "***"),
+        ("SecretEnvironment", ["KEY=old-value"], "***"),
+        ("CommandLine", "serve https://ann:old-value@db/", "serve https://ann:***@db/"),
+    ],
+)
+def test_a_change_behind_the_mask_is_a_conflict(page, name, old, masked):
+    set_private(page, name, old)
+    shown = {"kind": "resource", "object": "P", "name": f"Parameters/{name}", "value": masked}
+    shown["fingerprint"] = fingerprints(page)[name]
+    page.send({"ask": ["Configuration", "check_values", [shown]]})
+
+    set_private(page, name, old.replace("old", "new") if isinstance(old, str) else ["KEY=new-value"])
+
+    with pytest.raises(CommandRefused) as refused:
+        set_private(page, name, old, unchanged=[shown])
+    assert "property-changed" == refused.value.report.code
+
+
+def test_a_fingerprint_depends_on_its_own_secret_and_resource_only(page):
+    page.run(call("resource create", resource="Q", group="APP", type="Generic Application", settings=[program()]))
+    for resource in ("P", "Q"):
+        set_private(page, "SecretEnvironment.KEY", "same-value", resource)
+    before = fingerprints(page)["SecretEnvironment.KEY"]
+
+    set_private(page, "SecretEnvironment.OTHER", "other-value")
+
+    assert before == fingerprints(page)["SecretEnvironment.KEY"]
+    assert before != fingerprints(page, "Q")["SecretEnvironment.KEY"]
+
+
+def test_the_record_of_a_deployment_does_not_show_a_fingerprint(page):
+    name = "SecretEnvironment.KEY"
+    set_private(page, name, "old-value")
+    fingerprint = fingerprints(page)[name]
+    shown = {"kind": "resource", "object": "P", "name": f"Parameters/{name}", "value": "***"}
+    deploy = call("deploy set", resource="P", settings=[{"name": name, "value": "new-value"}])
+
+    page.run(deploy, unchanged=[{**shown, "fingerprint": fingerprint}])
+
+    (row,) = page.send({"ask": ["Operation", "list"]})
+    assert "succeeded" == row["status"]
+    assert fingerprint not in str(row)
+
+
 def test_a_guessed_secret_is_not_confirmed(page):
     page.run(call("resource set", resource="P", settings=[{"name": "SecretEnvironment", "value": ["KEY=right"]}]))
 

@@ -27,6 +27,7 @@ WITHOUT_A_COMMAND = {
     "Cluster.next_status": "A long poll of the web console.",
     "Cluster.renew_certificate": "The client renews its certificate by itself.",
     "Configuration.expect": "It protects the forms of the web console from concurrent changes.",
+    "Configuration.secret_fingerprints": "It protects the forms of the web console from concurrent changes.",
     "Configuration.secret_names": "It feeds the forms of the web console.",
     "HttpApi.whoami": "It lets an HTTP client check its credential.",
     "Mirror.create": "The command builds the same batch with the same code, which also works with release 0.3.0.",

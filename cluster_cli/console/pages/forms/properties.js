@@ -37,16 +37,25 @@ function hidden(spec, line, names) {
 export async function propertyControls({ ask, specs, lines }, extras = null) {
   const [object, method, name = ""] = ask;
   const [kind, prefix] = [object.toLowerCase(), method === "private" ? PRIVATE : ""];
-  const loadNames = () => (prefix ? query("Configuration", "secret_names", kind, name) : {});
+  const askIfPrivate = (what) => (prefix ? query("Configuration", what, kind, name) : {});
+  const loadSecrets = () => [askIfPrivate("secret_names"), askIfPrivate("secret_fingerprints")];
   const namesOf = (spec) => secretNames[lineOf(lines, spec.name)?.name];
-  let secretNames = await loadNames();
+  let [secretNames, fingerprints] = await Promise.all(loadSecrets());
   const controls = specs.map((spec) => {
     const fitting = hidden(spec, lineOf(lines, spec.name), namesOf(spec));
     return controlFor(fitting, valueIn(lines, spec.name), { label: spec.caption, names: namesOf(spec) });
   });
   const parts = [...controls, extras].filter(Boolean);
   const changes = () => parts.flatMap((part) => part.changes());
-  const basis = (property, before = valueIn(lines, property)) => shown(kind, name, prefix + property, before);
+  // All secrets look the same behind their mask, so the service compares their fingerprints.
+  const fingerprintOf = (property) => {
+    const known = Object.entries(fingerprints).map(([name, value]) => ({ name, value }));
+    return valueIn(known, property) ?? "";
+  };
+  const basis = (property, before = valueIn(lines, property)) => ({
+    ...shown(kind, name, prefix + property, before),
+    fingerprint: before === null ? "" : fingerprintOf(property),
+  });
   return {
     controls,
     basis,
@@ -54,7 +63,7 @@ export async function propertyControls({ ask, specs, lines }, extras = null) {
     emptied: () => changes().filter(({ value }) => value === null).map((change) => change.name),
     unchanged: () => changes().map((change) => basis(change.name, change.before)),
     async rebase() {
-      [lines, secretNames] = await Promise.all([query(...ask), loadNames()]);
+      [lines, secretNames, fingerprints] = await Promise.all([query(...ask), ...loadSecrets()]);
       for (const control of controls) control.rebase(valueIn(lines, control.spec.name), namesOf(control.spec));
     },
   };
