@@ -68,6 +68,7 @@ ARGUMENTS = {
     **dict.fromkeys(("PostgreSQL.job", "FileServer.job", "Resource.job"), ("NODE1", "0" * 8)),
     "Cluster.progress": ("group online", ["WEB"]),
     "Cluster.force_quorum": ("NODE1",),
+    "Upkeep.backup": (0, "", True),
     "Cluster.check_quorum_disk": ("/dev/sdq",),
     "Cluster.make_join_token": ("NODE4", 60),
     "Cluster.make_admin_certificate": ("alice", "operator"),

@@ -21,7 +21,7 @@ def database(directory):
         database.cluster.form("vm")
         database.create()
         database.settle()
-        run(lab[1], "resource", "set", "SQL Leader", "Strict=0")
+        run(lab[1], "resource", "set", "SQL Leader", "Strict=0", "--force")
         yield database
 
 
