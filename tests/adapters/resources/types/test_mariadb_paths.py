@@ -161,6 +161,7 @@ def test_the_cluster_does_not_log_in_at_the_server_of_another_user(top, layout):
     layout.prepare()
     layout.make_directory(layout.data)
     resource = SimpleNamespace(start_process=lambda *_, **__: SimpleNamespace(wait=lambda _: 0))
+    resource.id, resource.run_folder, resource.server_certificate = "replica", top / "monitor", lambda: None
     with socket.socket(socket.AF_UNIX) as other:
         other.bind(f"{top}/roots/socket")
         (top / "roots/socket").chmod(0o777)

@@ -16,8 +16,9 @@ from tests.waiting import wait_until
 real = needs(nfs_cat="libnfs-utils", **{"ganesha.nfsd": "nfs-ganesha-vfs"})
 PUTFH, PUTROOTFH, LOOKUP, GETFH = 22, 24, 15, 10
 CLIENT = f"""
-import socket, sys
-with socket.create_connection(({FIRST!r}, 2049), 20) as server:
+import socket, struct, sys
+with socket.create_connection(({FIRST!r}, 2049), 20, source_address=("", 999)) as server:
+    server.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # Frees the reserved port at once.
     server.sendall(bytes.fromhex(sys.argv[1]))
     print(server.recv(4096).hex())
 """
