@@ -11,7 +11,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.admin.checks.type_values import with_changed_values
 from clussvc.admin.impact import consequences
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply, config_after
@@ -31,6 +30,7 @@ from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.nlb.farm_state import farms
 from clussvc.ports import ClusterAccess
+from clussvc.replication.rules.exclusions import has_modes
 from clussvc.replication.rules.risks import replication_risks
 
 _STOPPING_PROPERTIES: Final = frozenset({"enabled", "persistentstate", "nodeconditions", "maxinstances", "nodeweight"})
@@ -108,11 +108,19 @@ def while_nodes_stay(config: Config, update: Update) -> Update:
 def property_risks(config: Config, update: Update) -> list[Risk]:
     """Return the risks of the properties that an update changes, apart from those that types name."""
     parts = [part for part in flattened(update) if isinstance(part, _PROPERTY_CHANGES)]
-    private = [part for part in parts if isinstance(part, updates.SetResourceProperties) and part.private]
-    risks = [*replication_risks(config, with_changed_values(config, Batch(updates=tuple(private))))] if private else []
-    if any(name.casefold() == SECRET_PROPERTIES.casefold() for part in parts for name in part.common):
-        risks += _revealed_secrets(config, config_after(config, update, NodeId(0), wall_ms()))
-    return risks
+    marks_secrets = any(name.casefold() == SECRET_PROPERTIES.casefold() for part in parts for name in part.common)
+    if not marks_secrets and not any(_may_be_replicated(config, part) for part in parts):
+        return []
+    after = config_after(config, update, NodeId(0), wall_ms())
+    return [*replication_risks(config, after), *(_revealed_secrets(config, after) if marks_secrets else ())]
+
+
+def _may_be_replicated(config: Config, update: Update) -> bool:
+    """Return whether the update sets private properties of a primary resource, or of one that can be its replica."""
+    if not isinstance(update, updates.SetResourceProperties) or not update.private:
+        return False
+    resource = config.resources.get(update.resource)
+    return resource is not None and (config.groups[resource.group].parallel or has_modes(config, resource))
 
 
 def _revealed_secrets(before: Config, after: Config) -> Iterator[Risk]:

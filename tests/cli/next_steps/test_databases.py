@@ -68,6 +68,7 @@ def test_a_hanging_replica_that_need_not_be_in_sync(user, database):
         user.world.command(ReportReplicaStatus(resource=user.world.resource(PRIMARY), node=1, standings=(status,)))
         user.world.scheduler.later(500, report)
 
+    user.run("cluster replica configure-node {app} n3 --never-synchronous", exits=(7,))  # It ends strict mode.
     user.run("cluster replica configure-node {app} n3 --never-synchronous --force")
     database.hanging.add(3)
     report()
