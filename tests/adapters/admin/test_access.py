@@ -37,7 +37,7 @@ def set_clocks(place, *years):
 def test_a_certificate_expires_by_the_clocks_of_a_majority(place, remote):
     client = remote(place.administrator("administrator"))
     set_clocks(place, 20, 0, 0)
-    assert client.call("Upkeep", "backup")
+    assert client.call("Upkeep", "backup", unencrypted=True)
     set_clocks(place, -30, 20, 20)
     for object_, method in (("Cluster", "version"), ("Cluster", "renew_certificate")):
         with pytest.raises(CommandRefused, match="expired on"):
@@ -88,7 +88,8 @@ def test_without_quorum_no_keys_leave_the_machine(place, remote, call):
 
 def test_without_quorum_the_local_socket_gives_keys_and_records_that(place, local):
     place.access.quorum = False
-    assert local.call("Upkeep", "backup") and local.call("Cluster", "make_admin_certificate", "bob", "operator")
+    assert local.call("Upkeep", "backup", unencrypted=True)
+    assert local.call("Cluster", "make_admin_certificate", "bob", "operator")
     assert [action for action, *_ in place.access.audited] == ["backup", "certificate"]
 
 
