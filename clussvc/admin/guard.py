@@ -112,7 +112,7 @@ def property_risks(config: Config, update: Update) -> list[Risk]:
     if not marks_secrets and not any(_may_be_replicated(config, part) for part in parts):
         return []
     after = config_after(config, update, NodeId(0), wall_ms())
-    return [*replication_risks(config, after), *(_revealed_secrets(config, after) if marks_secrets else ())]
+    return [*replication_risks(config, after), *(revealed_secrets(config, after) if marks_secrets else ())]
 
 
 def _may_be_replicated(config: Config, update: Update) -> bool:
@@ -123,7 +123,7 @@ def _may_be_replicated(config: Config, update: Update) -> bool:
     return resource is not None and (config.groups[resource.group].parallel or has_modes(config, resource))
 
 
-def _revealed_secrets(before: Config, after: Config) -> Iterator[Risk]:
+def revealed_secrets(before: Config, after: Config) -> Iterator[Risk]:
     """Yield a risk for each value that is kept, but no longer marked as secret."""
     remaining = config_objects(after)
     for key, old in config_objects(before).items():

@@ -64,7 +64,14 @@ def method_arguments():
     }
 
 
-def main(scenarios):
+def upgraded(line, steps):
+    """Return a line of a scenario after the upgrade steps, which are patterns with their replacements."""
+    for pattern, replacement in steps.items():
+        line = re.sub(pattern, replacement, line)
+    return line
+
+
+def main(scenarios, steps):
     keys, exit_codes, call_once = set(), {}, ClusterClient.call_once
     tables, values, types = set(), set(), set()
 
@@ -80,10 +87,12 @@ def main(scenarios):
         access = fake_access.FakeAccess(types=fake_access.FIRST_TYPES) if few_types else fake_access.FakeAccess()
         with tempfile.TemporaryDirectory() as name, AdminServer(access, Path(name, "s")):
             output = []
-            lines = test_screens.play(path.read_text().splitlines(), access, Path(name, "s"), Path(name))
+            scenario = path.read_text().splitlines()
+            typed = (line[2:] for line in scenario if line.startswith("$ "))
+            lines = test_screens.play([upgraded(line, steps) for line in scenario], access, Path(name, "s"), Path(name))
             for line in lines:
                 if line.startswith("$ "):
-                    command, output = f"{path.stem} {len(exit_codes)}: {line[2:]}", []
+                    command, output = f"{path.stem} {len(exit_codes)}: {next(typed)}", []
                 elif line.startswith("=> "):
                     exit_codes[command] = int(line[3:])
                     tables.update(f"{command} | {row}" for row in table_lines(output))
@@ -99,4 +108,4 @@ def main(scenarios):
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(sys.argv[1], json.loads(sys.argv[2]))

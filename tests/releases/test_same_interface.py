@@ -17,27 +17,41 @@ from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
 
+UPGRADE_STEPS = {
+    r"^(\$ cluster group \w+ /create /template:application)(?= .*program=)(?!.*user=)": r"\1 user=root",
+    r"^\$ cluster node NODE2 /stop( /wait:0)?$": r"\g<0> /yes",
+    r"^\$ cluster /backup:\S+$": r"\g<0> /unencrypted",
+    r"^\$ cluster /restore:5 /yes$": "$ cluster /restore:1000 /yes",
+}
+"""What the changelog tells the authors of scripts to change. After that, their lines must behave as before."""
+
 CHANGED_EXIT_CODES = {
     "cluster validate SQL": 13,  # Strict mode is the default, and no replica is in sync.
     "cluster /quorum:/dev/sdc /force /wait:0": 204,  # Overwriting a disk needs /erase.
     "cluster /quorum:majority": 0,  # The previous command has therefore not changed the quorum.
+    "cluster node fence NODE3": 1,  # The missing device is reported before the risk.
+    "cluster /quorum /witness:/srv/witness": 199,  # It is still refused, now as a risk.
+    "cluster stop": 2,  # It is still refused, now as the command and not as the name of a cluster.
 }
 """The commands that are meant to exit differently, with today's code."""
 
 VERSION_OUTPUT = r"cluster /ver(sion)? --output json \| \.{} = "
-CHANGED_OUTPUT = {"values": tuple(VERSION_OUTPUT.format(key) for key in ("level", "level_max", "version"))}
+CHANGED_OUTPUT = {
+    "values": tuple(VERSION_OUTPUT.format(key) for key in ("level", "level_max", "version")),
+    "tables": (r": cluster group list \| ",),  # The command wins over a group with that name.
+}
 """Patterns of the table rows and JSON values that are meant to differ."""
 
 
-def replay(release, scenarios):
-    program = [sys.executable, Path(__file__).with_name("replay_commands.py"), scenarios]
+def replay(release, scenarios, steps):
+    program = [sys.executable, Path(__file__).with_name("replay_commands.py"), scenarios, json.dumps(steps)]
     return json.loads(subprocess.check_output(program, cwd="/", env={**os.environ, "PYTHONPATH": str(release)}))
 
 
 @pytest.fixture(scope="module")
 def old_and_new():
     old = released(PREVIOUS.commit)
-    return replay(old, old / "tests/cli/screens"), replay(REPOSITORY, old / "tests/cli/screens")
+    return replay(old, old / "tests/cli/screens", {}), replay(REPOSITORY, old / "tests/cli/screens", UPGRADE_STEPS)
 
 
 def test_methods_keep_their_arguments(old_and_new):

@@ -12,6 +12,7 @@ from clussvc.admin.checks.rights.lost_users import lost_user_refusal
 from clussvc.admin.checks.type_values import verdict_notes
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.notes import document_notes
+from clussvc.admin.guard import revealed_secrets
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
 from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import UnprivilegedAccess, redactor_of_call, texts_in
@@ -94,7 +95,8 @@ class Phases:
         changes = [*value_changes(running, after, to_show=True)] or [*value_changes(self._before, after, to_show=True)]
         values = [encoded(change) for change in changes]
         result: Comparison = {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
-        risks = [*dict.fromkeys((*self._handler.risks, *replication_risks(self._before, after)))]
+        found = (*replication_risks(self._before, after), *revealed_secrets(self._before, after))
+        risks = [*dict.fromkeys((*self._handler.risks, *found))]
         result["risks"] = [risk.text for risk in risks]
         result["risk_details"] = [*map(encoded, risks)]
         if after.level >= HOOKS_LEVEL:

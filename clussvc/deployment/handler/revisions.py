@@ -201,21 +201,26 @@ def with_newest_secrets(config: Config, group: Group, revision: Revision) -> Con
     """Return the content of a revision with the last value of each secret, and without those removed since."""
     content = dict(_expanded(config, group, unpack(revision.content)))
     later = [one for one in group.revisions if one.took_effect and one.number > revision.number]
-    steps = [(_expanded(config, group, unpack(one.content)), bool(one.restores)) for one in later]
-    steps.append((_expanded(config, group, content_of(config, group)), False))
+    contents = {one.number: one.content for one in group.revisions}
+    steps = [
+        (unpack(one.content), unpack(contents[one.restores]) if one.restores in contents else None) for one in later
+    ]
+    steps.append((content_of(config, group), None))
+    expanded = [(_expanded(config, group, new), target and _expanded(config, group, target)) for new, target in steps]
     for key, stored in content.items():
-        versions = [(newer[key], is_rollback) for newer, is_rollback in steps if key in newer]
+        versions = [(newer[key], target.get(key) if target else None) for newer, target in expanded if key in newer]
         content[key] = _after_versions(stored, versions)
     return content
 
 
-def _after_versions(stored: Stored, versions: Sequence[tuple[Stored, bool]]) -> Stored:
-    """Apply the changes of secrets in an object's later versions, each paired with whether a rollback made it."""
+def _after_versions(stored: Stored, versions: Sequence[tuple[Stored, Stored | None]]) -> Stored:
+    """Apply the changes of secrets in an object's later versions. That of a rollback is paired with its target."""
     removed: set[Item] = set()
     previous = stored
-    for newer, is_rollback in versions:
-        if not is_rollback:  # A rollback revokes nothing, so that a second one can undo it.
-            removed |= items_in(previous.entry.get(PARAMETERS, {}), _secret_names(previous))
+    for newer, target in versions:
+        # A rollback revokes only what it leaves out of its target, so that a second one can undo it.
+        basis = target or previous
+        removed |= items_in(basis.entry.get(PARAMETERS, {}), _secret_names(basis))
         values = newer.entry.get(PARAMETERS, {})
         removed -= items_in(values, values.keys())
         stored = _with_secrets_of(stored, newer)

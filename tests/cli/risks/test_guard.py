@@ -319,6 +319,7 @@ def test_a_stop_is_refused_if_another_node_begins_to_stop_after_its_assessment(m
     [
         ("'NFS Share' ShareName=a Path=/srv/a Access=192.0.2.7,grant,R", "ShareAccess='a 192.0.2.7(ro) *(rw)'"),
         ("'NFS Share' ShareName=a Path=/srv/a Access=192.0.2.7,grant,C", "Access=Everyone,grant,C"),
+        ("'NFS Share' ShareName=a Path=/srv/a Access=192.0.2.7,grant,C", "Access=0.0.0.0/0,grant,C"),
         ("'File Share' ShareName=a Path=/srv/a Security=ann,grant,C", "Security=Everyone,grant,C"),
     ],
 )

@@ -4,6 +4,7 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.visibility.token_config import WITHHELD
+from clussvc.api.support.arguments import assigned
 from clussvc.model.security.redaction import Redactor, texts_of_property
 from tests.operations.deployment.test_tokens import Pipeline, app, shop
 from tests.operations.scenarios.deployment import Deployed
@@ -175,3 +176,24 @@ def test_a_rollback_names_the_groups_that_stay():
     assert "OTHER" not in rollback_notes(world, "SHOP")
     world.run(api.deployment.roll_back("SHOP"))
     assert "SHOP" not in rollback_notes(world, "JOBS")
+
+
+def test_a_secret_that_was_removed_by_hand_stays_out_of_a_second_rollback():
+    secrets = {"A": "first-value", "B": "second-value"}
+    world = Deployed(*(release("SHOP", line=line, SecretEnvironment=secrets) for line in ("/v1", "/v2")))
+    world.send(api.resource.set_private("SHOP-app", [], ["SecretEnvironment.B"]))
+
+    world.run(api.deployment.roll_back("SHOP", 1))
+    world.run(api.deployment.roll_back("SHOP"))
+
+    assert (values_of(world)["CommandLine"], values_of(world)["SecretEnvironment"]) == ("/v2", ("A=first-value",))
+
+
+def test_a_deployment_that_removes_the_mark_of_a_secret_has_a_risk():
+    document = release("SHOP", Environment={"LICENSE": "first-value"})
+    document["groups"]["SHOP"]["Resources"]["SHOP-app"]["SecretProperties"] = ["Environment"]
+    world = Deployed(document)
+
+    start = api.deployment.set_properties("SHOP-app", [assigned("SecretProperties", [])])
+
+    assert [risk["code"] for risk in world.send(api.operation.preview(start))["risk_details"]] == ["reveals-secret"]

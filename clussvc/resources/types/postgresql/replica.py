@@ -28,6 +28,7 @@ from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
+from clussvc.model.suggestions import advice
 from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
 from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, concerns_only_tests
 from clussvc.replication.rules.backup_encryption import unchosen_encryption
@@ -254,7 +255,7 @@ class PostgreSQLReplica(RestoreTestable):
         yield from property_verdicts(change, cls.info)
         yield from replica_verdicts(change)
         # Without a cipher, pgBackRest ignores a passphrase.
-        yield from unchosen_encryption(change, "postgresql setup-backups", is_encrypted=False)
+        yield from unchosen_encryption(change, _advise_unencrypted, is_encrypted=False)
 
     @classmethod
     def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
@@ -533,3 +534,7 @@ class PostgreSQLReplica(RestoreTestable):
 
     def _programs(self) -> Path:
         return data.find_programs(text_property(self.resource, "ProgramFolder"), data.version_of(self._layout.data))
+
+
+def _advise_unencrypted(intro: str, group: str) -> str:
+    return advice(intro, "postgresql setup-backups", {"unencrypted": True}, group=group)

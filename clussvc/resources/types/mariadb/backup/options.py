@@ -13,6 +13,7 @@ from clussvc.model.resources.backup_options import (
     has_passphrase,
     pairs_in,
 )
+from clussvc.model.suggestions import advice
 from clussvc.plugin.types import Change, Verdict
 from clussvc.replication.rules.backup_encryption import unchosen_encryption
 
@@ -83,8 +84,12 @@ def problems(values: Mapping[str, Any]) -> Iterator[str]:
 def verdicts(change: Change) -> Iterator[Verdict]:
     """Report backups that are unencrypted by omission."""
     is_encrypted = has_passphrase(change.new.items("BackupSecrets"))
-    return unchosen_encryption(change, "mariadb setup-backups", is_encrypted=is_encrypted)
+    return unchosen_encryption(change, _advise_unencrypted, is_encrypted=is_encrypted)
 
 
 def _pairs(values: Mapping[str, Any], name: str) -> dict[str, str]:
     return dict(pairs_in(entry for entry in values.get(name) or () if entry.strip()))
+
+
+def _advise_unencrypted(intro: str, group: str) -> str:
+    return advice(intro, "mariadb setup-backups", {"unencrypted": True}, group=group)

@@ -65,7 +65,8 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Verdict]:
 
 
 def _rights_of_everyone(rules: Sequence[Rule]) -> Rights:
-    return next((rule.rights for rule in rules if rule.kind is Kind.EVERYONE), Rights(level=Level.DENIED))
+    for_all = (rule for rule in rules if rule.kind is Kind.EVERYONE or rule.client.endswith("/0"))
+    return next((rule.rights for rule in for_all), Rights(level=Level.DENIED))
 
 
 def _allows_more(had: Rights, gets: Rights) -> bool:
