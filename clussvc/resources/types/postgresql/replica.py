@@ -31,7 +31,7 @@ from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.suggestions import advice
 from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
 from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, concerns_only_tests
-from clussvc.replication.rules.backup_encryption import unchosen_encryption
+from clussvc.replication.rules.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
 from clussvc.replication.rules.takeover import Backlog
 from clussvc.replication.sdk.certificates import ServerCertificate
 from clussvc.replication.sdk.kept_data import KeptData
@@ -255,7 +255,9 @@ class PostgreSQLReplica(RestoreTestable):
         yield from property_verdicts(change, cls.info)
         yield from replica_verdicts(change)
         # Without a cipher, pgBackRest ignores a passphrase.
-        yield from unchosen_encryption(change, _advise_unencrypted, is_encrypted=False)
+        for group, text in unchosen_encryption(change, is_encrypted=False):
+            remedy = advice(HOW_TO_CHOOSE, "postgresql setup-backups", {"unencrypted": True}, group=group)
+            yield Verdict.warning(text, remedy, code="backups-unencrypted")
 
     @classmethod
     def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
@@ -534,7 +536,3 @@ class PostgreSQLReplica(RestoreTestable):
 
     def _programs(self) -> Path:
         return data.find_programs(text_property(self.resource, "ProgramFolder"), data.version_of(self._layout.data))
-
-
-def _advise_unencrypted(intro: str, group: str) -> str:
-    return advice(intro, "postgresql setup-backups", {"unencrypted": True}, group=group)

@@ -15,7 +15,7 @@ from clussvc.model.resources.backup_options import (
 )
 from clussvc.model.suggestions import advice
 from clussvc.plugin.types import Change, Verdict
-from clussvc.replication.rules.backup_encryption import unchosen_encryption
+from clussvc.replication.rules.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
 
 PATH: Final = "repo1-path"
 RETENTION: Final = "repo1-retention-full"
@@ -84,12 +84,10 @@ def problems(values: Mapping[str, Any]) -> Iterator[str]:
 def verdicts(change: Change) -> Iterator[Verdict]:
     """Report backups that are unencrypted by omission."""
     is_encrypted = has_passphrase(change.new.items("BackupSecrets"))
-    return unchosen_encryption(change, _advise_unencrypted, is_encrypted=is_encrypted)
+    for group, text in unchosen_encryption(change, is_encrypted=is_encrypted):
+        remedy = advice(HOW_TO_CHOOSE, "mariadb setup-backups", {"unencrypted": True}, group=group)
+        yield Verdict.warning(text, remedy, code="backups-unencrypted")
 
 
 def _pairs(values: Mapping[str, Any], name: str) -> dict[str, str]:
     return dict(pairs_in(entry for entry in values.get(name) or () if entry.strip()))
-
-
-def _advise_unencrypted(intro: str, group: str) -> str:
-    return advice(intro, "mariadb setup-backups", {"unencrypted": True}, group=group)
