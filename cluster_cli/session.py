@@ -12,12 +12,12 @@ from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.api.support.arguments import Shown
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import GUARD_LEVEL
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.security.risks import ALL, Risk, RiskKind, risks_in, risks_report, unaccepted
 from clussvc.model.user_input import units
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome
 from clussvc.operations.cluster import WaitState as WaitState
 from cluster_cli import streams

@@ -25,7 +25,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resource_manager", "global_update", "nlb", "groups", "core", "diagnostics",
-        "constraints", "api", "operations", "compat", "recovery", "autonomy",
+        "constraints", "api", "operations", "compat", "recovery", "autonomy", "migrations.configuration",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -33,7 +33,7 @@ LAYERS = {
         "nlb.host.control_socket", "monitor", "resources", "servers",
         "plugin", "packages", "masking", "moved_modules",
     ),
-    SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing"),
+    SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing", "migrations"),
 }  # fmt: skip
 """The components of ``clussvc`` in each layer. A module belongs to the component with the longest matching name.
 ``cluster_cli`` is layer 3."""
@@ -84,6 +84,7 @@ MAY_IMPORT = {
     "resource_manager": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
     "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.
     "compat": {"resource_manager", "nlb", "global_update", "membership"},  # Old levels validate with their rules.
+    "migrations.configuration": {"resource_manager", "nlb", "global_update", "membership", "autonomy", "operations"},
     "constraints": {"resource_manager"},
     "recovery": {"resource_manager", "constraints", "global_update", "membership", "quorum"},
     "global_update": {"membership", "quorum", "resource_manager", "nlb", "constraints", "autonomy"},  # apply's rules.
@@ -131,7 +132,6 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.compat.answers",
     "clussvc.compat.details",
     "clussvc.compat.replica_status",
-    "clussvc.compat.win32",
     "clussvc.admin.client",
     "clussvc.admin.operations.client",
     "clussvc.operations",

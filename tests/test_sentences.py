@@ -15,7 +15,7 @@ from tests.sentence_searches import Sources
 pytestmark = syntax_trees.shares_trees
 
 ROOT = Path(__file__).resolve().parent.parent
-READERS = ("clussvc/compat/", "clussvc/model/resources/failures.py")
+READERS = ("clussvc/compat/", "clussvc/groups/reporting/conditional.py", "clussvc/model/resources/failures.py")
 """The modules that may read sentences. The second defines the format of a stored failure."""
 IMPORTERS = "cluster_cli/importers/"
 """They read the configuration of other products, and quote it in their messages."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 
 
 def timeout_refusal(config: Config, resource: Resource, reason: str) -> Report | None:

@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.updates import Batch, RecordFencing, Update
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
@@ -18,6 +17,7 @@ from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:

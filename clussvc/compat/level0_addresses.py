@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from clussvc.nlb.config.properties import TYPE_NAME, claimed_addresses
 from clussvc.nlb.mac import Address
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-from clussvc.compat.win32 import Win32
 from clussvc.core.context import NodeContext
 from clussvc.core.events import CommandArrived
 from clussvc.global_update import updates
@@ -21,6 +20,7 @@ from clussvc.model.reports import Report
 from clussvc.model.states import HealthFault
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import DisksView
+from clussvc.model.win32 import Win32
 from clussvc.quorum.majority import is_majority
 
 _OPERATIONS = (

@@ -9,10 +9,10 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.requests import EDITS_LEVEL
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.mask import SECRET_PROPERTIES
+from clussvc.model.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values, yaml_file
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together

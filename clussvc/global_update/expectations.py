@@ -6,7 +6,6 @@ import hashlib
 import json
 from typing import Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import possible_owners
 from clussvc.global_update.object_values import (
     ATTRIBUTE,
@@ -24,6 +23,7 @@ from clussvc.model.properties import common_values
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.model.win32 import Win32
 
 TRANSIENT_ATTRIBUTE: Final = "TransientAttributes/"
 IS_STAYING: Final = "IsStaying"

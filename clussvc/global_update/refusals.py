@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Listed, Suggestion
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 
 
 def no_cluster() -> Report:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.replaced_values import REPLACED_LEVEL
 from clussvc.global_update.result import Accepted, Result, find_group, with_groups, with_resources
@@ -15,6 +14,7 @@ from clussvc.model.operations import Operation, Status
 from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision, in_effect, trimmed
 from clussvc.model.user_input.file_digests import files_by_digest, with_files
+from clussvc.model.win32 import Win32
 
 
 def pin_values(config: Config, update: PinValues) -> Result:

@@ -24,6 +24,8 @@ from typing import Final
 
 GUARD_LEVEL: Final = 5
 """A node whose release knows this level refuses risks itself, at every level of the cluster."""
+LEVEL_MIN: Final = 4
+"""The oldest level at which this release runs: that of the previous release."""
 LEVEL_MAX: Final = 5
 """The newest level that this release supports."""
 

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.records import NOBODY, Author
+from clussvc.model.win32 import Win32
 
 OPERATIONS_LEVEL: Final = 3
 """The functional level from which the service runs operations. Below it, the client does."""

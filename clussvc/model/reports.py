@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import TYPE_CHECKING, Any
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.model.win32 import Win32
 
 if TYPE_CHECKING:
     from clussvc.model.voting.witness import WitnessTie

@@ -8,10 +8,10 @@ from typing import Any, Final
 
 from clussvc.api.requests import Plain, StartType
 from clussvc.api.support import json_steps
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import MASK
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 
 PACKED_BYTES_MAX: Final = 256 * 1024

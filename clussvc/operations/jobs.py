@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Plain, Query
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.run import Run
 from clussvc.operations.running_job import JOB, JobState, RunningJob

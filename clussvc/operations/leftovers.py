@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Group
 from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.operations.running_job import JOB
 from clussvc.operations.stall import last_progress_ms
 from clussvc.patching.values.runs import KINDS as PATCH_KINDS

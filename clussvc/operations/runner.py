@@ -10,9 +10,9 @@ from dataclasses import replace
 from enum import Enum, auto, unique
 from typing import Final, NamedTuple, assert_never
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import CANCELLED, Failure, Operation, Progress
+from clussvc.model.win32 import Win32
 from clussvc.operations.arguments import redactor_of, unpack
 from clussvc.operations.cluster import Aborted, Cancelled, Failed
 from clussvc.operations.kind import Kind, find_kind

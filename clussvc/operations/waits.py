@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 
 STATUS_PENDING: Final = Win32.IO_PENDING

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from typing import Final
 
 from clussvc.api.requests import Query, R
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import manifest_of

@@ -13,7 +13,6 @@ from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, 
 from clussvc.admin.impact import consequences
 from clussvc.admin.typed_queries import NoAnswer, NodeTopic
 from clussvc.api.requests import encoded
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.global_update.updates import MoveGroup, StopNode, Update
@@ -25,6 +24,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.operations import Operation
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
+from clussvc.model.win32 import Win32
 from clussvc.operations.typed_state import to_json
 from clussvc.patching.report import next_window, patch_report, window_obstacle, window_row
 from clussvc.patching.results import PatchHost, PatchJob

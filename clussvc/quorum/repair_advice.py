@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 
 
 def force_command(node: str) -> str:

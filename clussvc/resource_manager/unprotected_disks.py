@@ -6,7 +6,6 @@ reported otherwise. docs/decisions/fencing.md has the reasons.
 
 from __future__ import annotations
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
@@ -14,6 +13,7 @@ from clussvc.model.resources.claims import ClaimKind
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, UNPROTECTED
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.known_types import type_of
 
 

@@ -20,7 +20,6 @@ import structlog
 
 from clussvc import codec
 from clussvc.admin.admission import LARGE_WORK
-from clussvc.compat.win32 import Win32
 from clussvc.configdb.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
 from clussvc.core.events import (
@@ -58,6 +57,7 @@ from clussvc.model.records import (
 from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
+from clussvc.model.win32 import Win32
 from clussvc.ports import ConfigStore
 from clussvc.service.gc_scheduler import GcScheduler
 from clussvc.service.known_secrets import KnownSecrets

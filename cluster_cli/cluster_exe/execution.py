@@ -15,9 +15,9 @@ from typing import Final
 
 from clussvc.admin.client import certificate_folder
 from clussvc.api.support.owners import Owner
-from clussvc.compat.win32 import Win32
 from clussvc.model import messages
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from cluster_cli import commands, streams
 from cluster_cli.cluster_exe import derived
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS

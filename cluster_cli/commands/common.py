@@ -14,9 +14,9 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import R
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
-from clussvc.compat.win32 import Win32
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Outcome
 from cluster_cli import commands
 from cluster_cli.commands import polling

@@ -11,10 +11,10 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.api.support.owners import Owner
-from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import split_entry
+from clussvc.model.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together

@@ -9,9 +9,9 @@ from typing import Final, NamedTuple
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from clussvc.model.user_input.programs import SETTING_LISTS, VARIABLE_LISTS, split_entry
+from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 MARKS_LEVEL: Final = 2

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TextIO
 
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.packages import discovery
 from cluster_cli import templates
 from cluster_cli.session import CommandFailed

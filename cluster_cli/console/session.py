@@ -10,8 +10,8 @@ from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
 from clussvc.api.support.arguments import Shown
 from clussvc.api.support.roles import Role
-from clussvc.compat.win32 import Win32
 from clussvc.model.security.risks import Risk, risks_report, unaccepted
+from clussvc.model.win32 import Win32
 from clussvc.packages import guard
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.session import CommandFailed, Session, WhatIfStop

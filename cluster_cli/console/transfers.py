@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed, Session
 
 UPLOAD_BYTES_MAX: Final = 32 << 20

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed
 
 CHARACTERS_MAX: Final = 16 << 20

@@ -17,12 +17,12 @@ from typing import Any, Final
 import yaml
 
 from clussvc.api.support.sizes import check_document, require_size
-from clussvc.compat.win32 import Win32
 from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.text import read_text
+from clussvc.model.win32 import Win32
 from cluster_cli.inputs import yaml_size
 from cluster_cli.inputs.local_files import read_source
 from cluster_cli.inputs.locations import Locations

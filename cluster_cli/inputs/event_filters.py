@@ -11,10 +11,10 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Query
 from clussvc.api.support.owners import Owner
-from clussvc.compat.win32 import Win32
 from clussvc.model.records import Selection
 from clussvc.model.service_log.event_names import EVENTS
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed, Session
 
 KINDS: Final = ("cluster", "node", "group", "resource", "network", "fence", "resourcetype")

@@ -15,8 +15,8 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused, connect, listed_target
 from clussvc.api.requests import Change, Query, R
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.user_input.text import read_text
+from clussvc.model.win32 import Win32
 from clussvc.nlb.config.port_rule import RuleScope
 from cluster_cli.nlb import health, waiting
 from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, NlbInvocation, Shape

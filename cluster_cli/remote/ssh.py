@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed
 
 SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"

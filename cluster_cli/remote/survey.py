@@ -9,12 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from clussvc.api.results.history import FindingRow
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate import candidates
 from clussvc.diagnostics.validate.network_paths import Networks, path_findings, paths_from
 from clussvc.diagnostics.validate.rows import finding_row, worst_first
 from clussvc.model.ids import NODES_MAX
 from clussvc.model.settings import find_profile
+from clussvc.model.win32 import Win32
 from clussvc.setup.node_config import DEFAULT_PORT
 from cluster_cli.remote import ssh
 from cluster_cli.session import CommandFailed

@@ -24,12 +24,12 @@ from typing import Any, Final, TypeVar
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.model.user_input.programs import VARIABLE_LISTS
+from clussvc.model.win32 import Win32
 from clussvc.packages.discovery import directory_of, manifests
 from cluster_cli.commands.secret_values import from_environment_file
 from cluster_cli.inputs.lists import split_list

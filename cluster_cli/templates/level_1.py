@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed
 
 

@@ -8,7 +8,6 @@ from typing import Final
 
 from clussvc.admin.checks.type_values import changed_resources
 from clussvc.api.support.arguments import Assigned
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
@@ -28,6 +27,7 @@ from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.view import LiveView
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.hooks.problems import UNFINISHED
 from clussvc.resource_manager.known_types import find_type
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
 from clussvc.global_update.checks.eligibility import check_can_own
@@ -16,6 +15,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
+from clussvc.model.win32 import Win32
 from clussvc.replication.rules.sync_set import keeps_up
 
 

@@ -13,13 +13,13 @@ from typing import Any, Final
 
 from clussvc.admin.roles import Caller, Role
 from clussvc.api.requests import Declaration
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.secret_values import texts_to_hide
 from clussvc.model.config import Config, Resource
 from clussvc.model.operations import Operation
 from clussvc.model.reports import Report
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
 from clussvc.model.security.redaction import Redactor
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 
 REQUESTS: Final = frozenset(

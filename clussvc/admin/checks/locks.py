@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.global_update import updates
 from clussvc.global_update.apply.operations import lock_refusal
 from clussvc.global_update.updates import DeleteGroup, DeleteResource, SetClusterProperties, Update, flattened
@@ -19,6 +18,7 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.operations import Lock, find_holder, running
 from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.known_types import type_of
 
 _TIMING_PROPERTIES = {"timingprofile", "minimumlease", "maximumlease"}

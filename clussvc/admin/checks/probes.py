@@ -10,7 +10,6 @@ from typing import Final
 
 from clussvc import codec
 from clussvc.compat.answers import lacks_topic
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import config_after
@@ -27,6 +26,7 @@ from clussvc.model.problems import Problem, Subject
 from clussvc.model.reports import Report
 from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe
 from clussvc.model.security.redaction import Redactor
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 
 REQUEST_BYTES_MAX: Final = 1 << 20

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.updates import Batch, ForcePrimary, MoveGroup, Update
 from clussvc.groups.data_comparison import needs_comparison
@@ -18,6 +17,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.win32 import Win32
 from clussvc.replication.rules.exclusions import node_options
 
 

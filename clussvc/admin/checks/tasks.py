@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.entry import config_after
 from clussvc.global_update.updates import MoveResource, SetGroupProperties, SetResourceProperties, Update, flattened
 from clussvc.groups.impact.assessment import Comparison, assess
@@ -12,6 +11,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.programs.task_runs import NOT_PARALLEL, TASK_RUNNING
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 
 
 def parallel_task_refusal(config: Config, update: Update) -> Report | None:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from clussvc.compat.reasons import split_tie
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.view import LiveView
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 
 

@@ -19,7 +19,6 @@ from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import CreateResource, SetResourceProperties, Update, flattened
@@ -36,6 +35,7 @@ from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration,
 from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.strictness import creation_notes
 from clussvc.resource_manager.hooks.calls import HookCall, NoAnswer

@@ -68,7 +68,6 @@ from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import check_arguments, check_request, is_long_poll
 from clussvc.autonomy.notes import autonomy_notes
 from clussvc.codec import from_plain, to_plain
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.switchovers import switchover_notes
 from clussvc.global_update import updates
 from clussvc.global_update.apply.credentials.certificates import is_revoked
@@ -92,6 +91,7 @@ from clussvc.model.security.redaction import USER_TEXT
 from clussvc.model.security.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.text import sanitize
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.known_types import find_type, type_names
 from clussvc.resources.types.manifests import Manifest

@@ -31,7 +31,6 @@ from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.api.support import json_steps
 from clussvc.api.support.arguments import Shown
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.format_versions import allowed_at_level
@@ -42,6 +41,7 @@ from clussvc.model.config import Config
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:

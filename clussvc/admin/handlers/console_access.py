@@ -11,10 +11,10 @@ from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Refused, answers
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
-from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 
 if TYPE_CHECKING:
     from clussvc.api.results.upkeep import SessionRow, Sessions, SignedIn

@@ -27,7 +27,6 @@ from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.requests import encoded
 from clussvc.api.support.arguments import Assigned
 from clussvc.autonomy.observation import online_instances
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.observed import is_current, observed
@@ -45,6 +44,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.data_risks import recorded_losses
 
 if TYPE_CHECKING:

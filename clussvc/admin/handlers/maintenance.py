@@ -15,7 +15,6 @@ from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
 from clussvc.global_update.apply.credentials.certificates import FORGETTING_LEVEL
 from clussvc.global_update.recent_requests import recent_refusal
@@ -34,6 +33,7 @@ from clussvc.model.config import Group
 from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
 from clussvc.model.messages import Flag, Message, Suggestion
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 
 if TYPE_CHECKING:
     from clussvc.api.results.upkeep import (

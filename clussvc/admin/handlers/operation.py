@@ -28,7 +28,6 @@ from clussvc.admin.roles import Role
 from clussvc.admin.visibility.limited import unlimited
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.operations import operation_not_found
 from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation, Update
 from clussvc.model.config import Config
@@ -36,6 +35,7 @@ from clussvc.model.ids import RequestId
 from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_operation
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.security.risks import ALL, NEEDS_FORCE, Risk, RiskKind
+from clussvc.model.win32 import Win32
 from clussvc.operations.leftovers import abandoned_progress, leftovers_of
 from clussvc.operations.rows import operation_row, required_role
 from clussvc.ports import ClusterAccess

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.requests import Plain
 from clussvc.compat.jobs import JOB_TOPICS
-from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 
 if TYPE_CHECKING:
     from clussvc.operations.cluster import Cluster

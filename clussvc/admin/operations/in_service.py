@@ -14,7 +14,6 @@ from clussvc.admin.admission import LARGE_WORK
 from clussvc.admin.checks.deploy_tokens import caller_of_steps
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Change, Query, R, StartType, plain
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.operations import lock_refusal
 from clussvc.global_update.updates import Batch, SaveOperation, Update
 from clussvc.linux.syscalls import wall_ms
@@ -23,6 +22,7 @@ from clussvc.model.ids import RequestId
 from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Progress, find_operation
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cancelled, Failed, Interrupted
 from clussvc.operations.leftovers import abandoned_progress
 from clussvc.operations.run import LINES_KEPT

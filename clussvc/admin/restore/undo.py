@@ -17,7 +17,6 @@ from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.codec import to_plain
 from clussvc.compat.events import is_undo
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import KINDS
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
@@ -38,6 +37,7 @@ from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChan
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
 from clussvc.model.service_log.lines import format_time
+from clussvc.model.win32 import Win32
 
 CONFLICTS_MAX: Final = 5
 _SETS: Final = (DEPENDENCIES, POSSIBLE_OWNERS, FILES, KEYS, *(each.property_name for each in KINDS))

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 from clussvc.api.requests import Plain, encoded, plain
 from clussvc.compat.details import STOPPING
 from clussvc.compat.events import undone_change
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import is_excluded
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
@@ -41,6 +40,7 @@ from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resource_manager.paths.implied import (
     implied_reasons,

@@ -10,7 +10,6 @@ from typing import Final
 
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.admin.typed_queries import NoAnswer
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import instances_or_self
 from clussvc.deployment.handler.command_queries import COMMAND, CommandOrder, CommandQuestion
 from clussvc.deployment.values import CommandState
@@ -20,6 +19,7 @@ from clussvc.model.config import Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, TIMEOUT_S_MAX
+from clussvc.model.win32 import Win32
 
 COMMAND_LENGTH_MAX: Final = 32_768
 

@@ -17,7 +17,6 @@ from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_
 from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import UnprivilegedAccess, redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.handler import aftermath, comparison, omissions, pruning, revisions, rollback_notes
 from clussvc.deployment.handler.preflight import preflight
@@ -33,6 +32,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.risks import replication_risks
 

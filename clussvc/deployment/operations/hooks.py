@@ -12,11 +12,11 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.requests import Plain
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.operations.replacement import rollout_of
 from clussvc.deployment.operations.state import DEPLOYMENT
 from clussvc.deployment.values import STOP_GRACE_S, CommandState, Hook
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, WaitState
 from clussvc.operations.run import Run

@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned, Shown
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.operations import hooks, steps
 from clussvc.deployment.operations.state import DEPLOYMENT, DeploymentState, not_running
@@ -15,6 +14,7 @@ from clussvc.deployment.requests import EDITS_LEVEL
 from clussvc.deployment.values import Hook
 from clussvc.model.reports import needs_level
 from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Action, Plan, Planner

@@ -9,10 +9,10 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.requests import Plain
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.operations.state import DEPLOYMENT, Arguments, Phase
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, WaitState
 from clussvc.operations.rolling import health, replicas

@@ -6,11 +6,11 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.operations.replacement import READY_TIMEOUT_S, replace_all, rollout_of
 from clussvc.deployment.operations.state import DEPLOYMENT, DeploymentState, Phase, not_running
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.rolling.instances import instances_of
 from clussvc.operations.rolling.state import REPLICAS, ROLLOUT

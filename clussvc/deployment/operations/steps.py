@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import Source
 from clussvc.deployment.operations.hooks import HOOKS
 from clussvc.deployment.operations.replacement import replace_all, rollout_of
 from clussvc.deployment.operations.state import DEPLOYMENT, Arguments, DeploymentState, Phase, not_running
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Aborted, Failed
 from clussvc.operations.rolling import health

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.rollouts import with_outcomes
 from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation
@@ -24,6 +23,7 @@ from clussvc.model.operations import (
 )
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
+from clussvc.model.win32 import Win32
 
 
 def start_operation(config: Config, update: StartOperation, at_ms: int) -> Result:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.checks.prerequisites import check_prerequisites
 from clussvc.global_update.refusals import instance_required
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_resource, with_resources
@@ -18,6 +17,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report, group_is_moving, stale
 from clussvc.model.states import ResourceState
+from clussvc.model.win32 import Win32
 
 
 def restart_resources(config: Config, update: RestartResources) -> Result:

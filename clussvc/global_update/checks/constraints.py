@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from clussvc.compat.win32 import Win32
 from clussvc.constraints.capacity import amounts_problem
 from clussvc.constraints.conditions import condition_problem
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, FOLLOWS, KINDS, dependents, named
@@ -14,6 +13,7 @@ from clussvc.model.hot_values import replace
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report, bad_property
+from clussvc.model.win32 import Win32
 
 _STATUS_CIRCULAR = Win32.CIRCULAR_DEPENDENCY
 """ERROR_CIRCULAR_DEPENDENCY."""

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.checks.claims import check_ports
 from clussvc.global_update.instances import primary_resources_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Message, joined
 from clussvc.model.reports import Report, missing_dependency, not_configured, type_not_found
 from clussvc.model.resources.resource_type import stands_for
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.known_types import check_private, find_type, type_names
 
 

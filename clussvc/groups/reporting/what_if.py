@@ -13,7 +13,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import assert_never
 
-from clussvc.compat.conditional import conditional
 from clussvc.compat.details import HANDED_OVER
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents, is_wanted
 from clussvc.global_update.apply.entry import apply
@@ -38,6 +37,7 @@ from clussvc.groups.planning.failover_policy import failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
+from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.membership.fence_levels import fence_levels, verified_levels
 from clussvc.membership.regroup import next_eviction

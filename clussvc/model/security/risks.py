@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from enum import StrEnum, unique
 from typing import Any, Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.data.data_risks import DATA_LOST
+from clussvc.model.win32 import Win32
 
 NEEDS_FORCE: Final = "needs-force"
 """The code of the refusal. Its field ``risks`` lists the risks that were not accepted."""

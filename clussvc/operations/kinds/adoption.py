@@ -12,8 +12,8 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change, Query
-from clussvc.compat.win32 import Win32
 from clussvc.model.operations import CANCELLED, WHOLE_CLUSTER
 from clussvc.model.security.risks import Risk
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run

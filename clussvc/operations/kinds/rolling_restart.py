@@ -13,10 +13,10 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
-from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.programs.task_runs import TASK_RUNNING
 from clussvc.model.security.risks import Risk
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step

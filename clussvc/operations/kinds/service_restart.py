@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.leftovers import TEMPORARY_CHANGE

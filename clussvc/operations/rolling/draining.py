@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.model.resources.deployments import DrainedHost
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
 from clussvc.operations.run import Run

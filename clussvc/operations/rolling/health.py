@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
 from clussvc.operations.rolling.instances import Instance, Place, Rollout, runs_in_service

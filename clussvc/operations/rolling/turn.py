@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
 from clussvc.operations.rolling import draining, health, replicas

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.model.programs.task_runs import TASK_RUNNING
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, WaitState
 from clussvc.patching.operations import report, trials

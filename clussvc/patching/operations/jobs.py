@@ -6,8 +6,8 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.model.user_input import units
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.typed_state import from_json
 from clussvc.patching.operations import report

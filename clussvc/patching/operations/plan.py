@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.model.operations import WHOLE_CLUSTER
 from clussvc.model.reports import needs_level
 from clussvc.model.security.risks import Risk, kind_of_caution
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Plan, Planner
 from clussvc.operations.typed_state import from_json

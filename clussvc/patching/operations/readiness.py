@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.patching.operations import report
 from clussvc.patching.operations.patch_run import PatchRun, is_in_old_service

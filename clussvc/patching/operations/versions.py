@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.patching.operations import report
 from clussvc.patching.operations.patch_run import PatchRun, is_in_old_service

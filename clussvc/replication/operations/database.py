@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.replication.operations.replica_set import ReplicaSet, failure
 

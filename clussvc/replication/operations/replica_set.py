@@ -9,8 +9,8 @@ from typing import Any
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.resources.durability import Durability, with_default_strict
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.jobs import run_job
 from clussvc.operations.run import Run

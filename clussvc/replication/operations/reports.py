@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import StartType
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import JobFailed
 from clussvc.operations.kind import Action, Plan

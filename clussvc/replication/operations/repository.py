@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.resources.backup_options import (
     CIPHER,
     NO_CIPHER,
@@ -18,6 +17,7 @@ from clussvc.model.resources.backup_options import (
     pairs_in,
 )
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.replication.operations.database import usage_error
 

@@ -10,10 +10,10 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder
-from clussvc.compat.win32 import Win32
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import FILE, TEXT, Choice, Word

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.linux.files import write_atomically
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session

@@ -10,8 +10,8 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.requests import Change, Start
-from clussvc.compat.win32 import Win32
 from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties, yaml_file

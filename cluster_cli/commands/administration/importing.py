@@ -15,7 +15,6 @@ from typing import Any, Protocol
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import without_outcome
@@ -24,6 +23,7 @@ from clussvc.model.resources.ocf_agents import NO_VALIDATION
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.user_input.text import read_text
+from clussvc.model.win32 import Win32
 from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination
 from cluster_cli.importers.file_servers.plan import Plan as SharesPlan

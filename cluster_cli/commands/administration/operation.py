@@ -11,10 +11,10 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.operations import client
 from clussvc.api.requests import Change, Start
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import SUPERSEDED
 from clussvc.model.security.risks import ALL
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import preview
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import SECONDS, Number

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, flag, option, query
 from cluster_cli.commands.kinds import NODE, TEXT, Amount, Word

@@ -17,11 +17,11 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.owners import Owner
-from clussvc.compat.win32 import Win32
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from clussvc.model.service_log.tracing import COMPONENTS
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together
 from cluster_cli.commands.diagnosis import validate

@@ -6,9 +6,9 @@ import fnmatch
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics import problem_codes
 from clussvc.model.service_log import event_names
+from clussvc.model.win32 import Win32
 from cluster_cli import exit_codes
 from cluster_cli.commands.declaration import argument, query
 from cluster_cli.commands.kinds import TEXT

@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.commands.declaration import argument, change, option
 from cluster_cli.commands.kinds import GROUP, SECONDS
 from cluster_cli.commands.services.moving import online_dependents

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import DEVICE, NODE, Word

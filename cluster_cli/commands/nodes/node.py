@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties

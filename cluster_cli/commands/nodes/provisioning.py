@@ -8,12 +8,12 @@ from collections.abc import Sequence
 
 from clussvc import api
 from clussvc.admin.client import certificate_folder
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
 from clussvc.diagnostics.validate.fencing_advice import advice_for_new_cluster
 from clussvc.global_update.checks.names import check_name
 from clussvc.model.problems import Level
 from clussvc.model.resources.cluster_address import parse_cluster_address
+from clussvc.model.win32 import Win32
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.commands.nodes import node

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.commands.declaration import change, option, query
 from cluster_cli.commands.kinds import Choice
 from cluster_cli.output import terminal

@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
+from clussvc.model.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import change, flag, option
 from cluster_cli.commands.kinds import TEXT

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query

@@ -10,10 +10,10 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.suggestions import command
+from clussvc.model.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.secret_values import Values

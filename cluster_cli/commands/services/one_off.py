@@ -9,9 +9,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
 from clussvc.deployment.values import CommandState
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
+from clussvc.model.win32 import Win32
 from clussvc.operations.typed_state import from_json
 from cluster_cli import streams
 from cluster_cli.output.render import Screen

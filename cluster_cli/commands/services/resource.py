@@ -9,12 +9,12 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
 from clussvc.compat.details import fails_alone
-from clussvc.compat.win32 import Win32
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.failures import FAILS_ALONE, root_cause
+from clussvc.model.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query

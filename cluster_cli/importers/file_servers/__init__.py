@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Final, Literal
 
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.importers.file_servers import nfs, samba
 from cluster_cli.importers.file_servers.caches import turn_off_caches
 from cluster_cli.importers.file_servers.directories import Directories

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.resources.types.mirror.values import DISK_TYPES
 from cluster_cli import templates
 from cluster_cli.importers.file_servers.plan import Destination, Properties

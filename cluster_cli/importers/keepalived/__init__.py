@@ -11,7 +11,7 @@ import socket
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.importers.keepalived.instances import translate_instances
 from cluster_cli.importers.keepalived.keywords import report_unread
 from cluster_cli.importers.keepalived.plan import Plan, Subnets

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.user_input.text import read_text
+from clussvc.model.win32 import Win32
 from cluster_cli.importers.expansion import Expansion
 from cluster_cli.session import CommandFailed
 

@@ -8,8 +8,8 @@ from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.user_input.pacemaker_durations import duration_ms
+from clussvc.model.win32 import Win32
 from cluster_cli.importers.expansion import Expansion
 from cluster_cli.importers.pacemaker.tracking import TrackedElement, Values, tracked
 from cluster_cli.session import CommandFailed

@@ -23,8 +23,10 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.records import Record
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.catalogue import built_in_declarations
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 CORE, SQL, WEB = GroupId("core"), GroupId("sql"), GroupId("web")
@@ -41,6 +43,8 @@ CREATE_CLUSTER = CreateCluster(
     admin_port=0,
     utc_offset_min=0,
     group=CORE,
+    level=LEVEL_MAX,
+    types=built_in_declarations(),
 )
 
 

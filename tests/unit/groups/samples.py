@@ -6,13 +6,17 @@ from dataclasses import replace
 
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.catalogue import built_in_declarations
 
 NOW_MS = 1_767_225_600_000 + 12 * 3_600_000
 """2026-01-01 12:00 UTC."""
 N1, N2, N3, N4 = NodeId(1), NodeId(2), NodeId(3), NodeId(4)
 SQL, WEB = GroupId("SQL"), GroupId("WEB")
 APP, SITE = ResourceId("APP"), ResourceId("SITE")
+BUILT_IN_TYPES = {info.name.casefold(): RegisteredType(declaration=info) for info in built_in_declarations()}
 
 
 def node(number: int, **fields: object) -> Node:
@@ -69,6 +73,8 @@ def cluster(*things: Node | Group | Resource) -> Config:
     return Config(
         cluster=ClusterId("c"),
         name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
         next_node_id=len(nodes) + 1,
         nodes={each.id: each for each in nodes},
         groups={each.id: each for each in things if isinstance(each, Group)},

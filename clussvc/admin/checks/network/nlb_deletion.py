@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.handlers.base import Refused
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.dependency import dependents_first
 
 

@@ -6,11 +6,11 @@ consent lifts it: a request that means root can say so.
 
 from __future__ import annotations
 
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import changed_keys
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from clussvc.resource_manager.accounts import account_of_resource
 
 

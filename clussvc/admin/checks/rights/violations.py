@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from clussvc.admin.check_timeouts import timeout_refusal
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import changed_keys
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.hooks.calls import NoAnswer, call_for_each
 from clussvc.resource_manager.hooks.results import Violation

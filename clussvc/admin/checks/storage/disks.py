@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.admin.claims import declared_claims
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind, normal_path, parse_claim
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.security.secrets import masked_text
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.known_types import is_disk, type_of
 

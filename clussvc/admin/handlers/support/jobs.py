@@ -7,7 +7,6 @@ from typing import Final
 from clussvc.admin.handlers.base import Handler, Refused
 from clussvc.admin.handlers.package import ask_job, json_object
 from clussvc.api.requests import Plain
-from clussvc.compat.win32 import Win32
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
 from clussvc.model.config import Resource
@@ -15,6 +14,7 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import broken, manifests

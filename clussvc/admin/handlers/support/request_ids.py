@@ -15,11 +15,11 @@ from typing import Any, Final
 
 from clussvc.api.support import json_steps
 from clussvc.codec import to_plain
-from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
 from clussvc.model.settings import RECENT_REQUESTS_MAX
+from clussvc.model.win32 import Win32
 
 _SEPARATOR: Final = "§"
 """Separates the client's id from the digest. It is not ASCII, so no client's id contains it."""

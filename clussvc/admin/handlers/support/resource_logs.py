@@ -17,13 +17,13 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.compat.answers import lacks_topic
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import INSTANCE_SIGN, Node, Resource
 from clussvc.model.messages import Message, encodable
 from clussvc.model.reports import Report
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC, LogEntry
+from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat.win32 import Win32
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import CreateApiToken, RevokeApiToken
 from clussvc.model.config import Config
 from clussvc.model.reports import Report, credential_limit_reached, object_exists
 from clussvc.model.security.api_tokens import ApiToken
+from clussvc.model.win32 import Win32
 
 API_TOKENS_MAX: Final = 500
 FORGETTING_LEVEL: Final = 4

@@ -10,10 +10,10 @@ from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
 from clussvc.admin.handlers.package import PackageHandler, ask_node
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.compat.jobs import DISK_CHECK_TOPIC
-from clussvc.compat.win32 import Win32
 from clussvc.model import reports
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.overview import mirrors
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
-from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import readers_of
@@ -16,6 +15,7 @@ from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.win32 import Win32
 from clussvc.operations.jobs import only_reads
 from clussvc.replication.handler import parts_of
 from clussvc.replication.rules.risks import job_risks

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from cluster_cli.importers.pacemaker.formats.crm import CrmReader
 from cluster_cli.importers.pacemaker.formats.document import Document
 from cluster_cli.importers.pacemaker.formats.pcs import PcsReader

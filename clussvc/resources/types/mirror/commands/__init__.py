@@ -10,7 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Aborted, Cluster, Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run

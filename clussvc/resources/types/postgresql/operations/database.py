@@ -9,7 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Planner
 from clussvc.operations.run import Run

@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.compat.win32 import Win32
+from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Aborted, Failed
 from clussvc.operations.run import Run
 from clussvc.replication.operations import groups

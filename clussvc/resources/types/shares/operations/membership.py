@@ -13,8 +13,8 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change, plain
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
+from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Aborted, Cluster, Failed, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step

@@ -1,0 +1,1 @@
+"""Pure conversion of configurations and log entries below functional level 4."""
