@@ -1,8 +1,8 @@
 """Decides whether a command line has the cluster.exe syntax or is a Linux-style command (:mod:`cluster_cli.verbs`).
 
-The line alone decides, whatever the cluster's objects are called. A valid command, such as ``group list``, wins over
-the cluster.exe grammar, which would take one of its words for the name of an object or a cluster. ``--help`` and
-``--``, which cluster.exe lacks, also select a command. Any other line that the grammar accepts keeps that meaning.
+The words alone decide, before either parser runs. A line with a slash option is cluster.exe. Any other line that begins
+with a command is that command, whether or not its arguments are valid. What remains, such as ``group WEB``, is
+cluster.exe again.
 """
 
 from __future__ import annotations
@@ -13,26 +13,72 @@ from typing import Final
 
 from clussvc.model.reports import Report
 from cluster_cli import streams
-from cluster_cli.cluster_exe import execution
-from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, parse
+from cluster_cli.cluster_exe import derived, execution
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
+from cluster_cli.cluster_exe.spec import ObjectSpec
+from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, keyword_of, parse
+from cluster_cli.commands import is_derived
+from cluster_cli.verbs.words import Words, has_slash_option, split_words
 
 _WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
 """Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""
+_HELP: Final = (("--help",), ("-h",))
 
 
 def is_linux_style(args: Sequence[str]) -> bool:
-    """Return whether the line is a Linux-style command. click is not loaded for a valid line with a slash option."""
+    """Return whether the line is a Linux-style command. click is not loaded."""
     if {"--complete", "--version"} & {*itertools.takewhile(lambda arg: arg != "--", args)}:
         return False
-    words = grammar_words(args)
-    accepted = _is_accepted(words)
-    if accepted and "--" not in args and _is_command_read_as_name(words):
-        return True
-    if accepted and "--help" not in args and "--" not in args:
+    if _is_object_with_slash_option(args):
         return False
-    from cluster_cli.verbs import program
+    line = split_words(args)
+    if has_slash_option(line):
+        return False
+    if not line.path:
+        return line.rest in (*_HELP, ("help",))
+    spec = OBJECT_KEYWORDS.get(line.path[0])
+    if line.command is not None:
+        return spec is None or len(line.path) > 1 or _has_linux_option(line, spec)
+    if line.rest in _HELP:
+        return True
+    if is_derived(line.path[0]):
+        return not _is_derived_action(line, args)
+    return spec is None
 
-    return program.overrides_grammar(args) if accepted else program.recognizes(args)
+
+def _is_object_with_slash_option(args: Sequence[str]) -> bool:
+    """Recognize ``[CLUSTER] group [NAME] /option`` without the slow search for commands and plug-ins."""
+    for start, word in enumerate(args[:2]):
+        spec = OBJECT_KEYWORDS.get(word.casefold())
+        if spec is not None and spec.args_max == 1 and not args[0].startswith("-"):
+            return next(filter(is_option, args[start + 1 : start + 3]), "").startswith("/")
+    return False
+
+
+def _has_linux_option(line: Words, spec: ObjectSpec) -> bool:
+    """Return whether a command that both syntaxes have, such as ``validate``, has an option in a Linux-only form.
+
+    That is an option that cluster.exe lacks, or one before a name. Any other line has the exit codes of cluster.exe.
+    """
+    declared = {name: parameter for parameter in line.parameters for name in parameter.flags}
+    words = grammar_words((*line.leading, *line.before_separator))
+    for at, word in enumerate(words):
+        name = word.partition("=")[0] if word.startswith("--") else word[:2]
+        if name not in declared or word.startswith("--cluster="):
+            continue
+        after = at + (2 if declared[name].kind and name == word else 1)
+        if spec.option(keyword_of(name)) is None or (words[after:] and not is_option(words[after])):
+            return True
+    return not {"--help", "-h", "--"}.isdisjoint(line.rest)
+
+
+def _is_derived_action(line: Words, args: Sequence[str]) -> bool:
+    """Return whether a subject without a verb stands alone, or has a cluster.exe action as in ``token --list``."""
+    if grammar_words(args) == line.path:
+        return True
+    spec = derived.object_of(line.path[0])
+    options = (spec.option(keyword_of(word)) for word in line.before_separator if is_option(word))
+    return any(option and option.command for option in options)
 
 
 def grammar_words(args: Sequence[str]) -> tuple[str, ...]:
@@ -56,23 +102,6 @@ def _is_accepted(words: Sequence[str]) -> bool:
     return True
 
 
-def _has_slash_option(words: Sequence[str]) -> bool:
-    return any(is_option(word) and word.startswith("/") for word in words)
-
-
-def _is_command_read_as_name(words: Sequence[str]) -> bool:
-    """Return whether the line is a valid command, one of whose words the grammar reads as a name."""
-    if _has_slash_option(words):
-        return False
-    line = parse(words)
-    if line.cluster is None and not line.args:
-        return False
-    from cluster_cli.verbs import program
-
-    has_verb = len(program.split(words).path) > 1
-    return (line.cluster == words[0] or has_verb) and program.is_valid(words)
-
-
 def run_linux_style(args: Sequence[str]) -> int:
     """Run a Linux-style command, and return its exit code."""
     from cluster_cli.verbs import errors, program
@@ -90,7 +119,7 @@ def run_linux_style(args: Sequence[str]) -> int:
 
 def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: str | None = None) -> int:
     """Run a line of the cluster.exe syntax. If it fails and resembles a Linux-style command, point to that command."""
-    has_options = _has_slash_option(words)
+    has_options = any(is_option(word) and word.startswith("/") for word in words)
     if words[:1] == ("help",) and not has_options:
         return run_linux_style([*words[1:], "--help"])
     as_data = output in ("json", "yaml")
@@ -108,9 +137,9 @@ def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: s
 
 
 def _answer_mistake(words: Sequence[str], report: Report, *, as_data: bool) -> int | None:
-    """Answer a failed line that was meant as a Linux-style command, and return the exit code; None for any other.
+    """Word the error of a line that looks like a mistyped command, and return the exit code; None for any other.
 
-    A valid cluster.exe line keeps its exit code in scripts, which may use it to test whether an object exists.
+    Nothing is run again. A valid cluster.exe line keeps its exit code, which a script may test.
     """
     from clussvc.model.security.secrets import masked_text
     from cluster_cli.verbs import errors, mistakes

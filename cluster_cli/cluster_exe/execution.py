@@ -13,7 +13,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.admin.client import certificate_folder
 from clussvc.api.support.owners import Owner
 from clussvc.model import messages
 from clussvc.model.reports import Report
@@ -25,7 +24,6 @@ from cluster_cli.cluster_exe.properties import with_files_read
 from cluster_cli.cluster_exe.spec import Invocation, declared_command
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
-from cluster_cli.commands import DERIVED, is_derived
 from cluster_cli.commands.services import running
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
@@ -76,7 +74,7 @@ def execute(
         return _show(found, as_yaml if yaml else render.as_json if json else None)
 
     try:
-        invocation = _parsed(args)
+        invocation = parse(args)
     except SyntaxProblem as problem:
         from clussvc.model.security.secrets import masked_text
 
@@ -110,22 +108,6 @@ def execute(
             session.close()
 
 
-def _parsed(args: tuple[str, ...]) -> Invocation:
-    """Parse a line. The word of a derived object is the name of a cluster only if the line creates that cluster."""
-    try:
-        invocation = parse(args)
-    except SyntaxProblem:
-        if not any(is_derived(word.casefold()) for word in args[:2]):
-            raise
-        return parse(args, derived=True)
-    names_cluster = args[1:] and invocation.cluster == args[0]
-    creates_cluster = invocation.has("ipaddress") or invocation.has("nodes")
-    if names_cluster and args[1].casefold() in OBJECT_KEYWORDS and args[0].casefold() not in DERIVED:
-        return invocation  # The usual remote command is not slowed down by the search for plug-ins.
-    is_keyword = names_cluster and not creates_cluster and is_derived(args[0].casefold())
-    return parse(args, derived=True) if is_keyword else invocation
-
-
 def with_secrets(invocation: Invocation) -> Invocation:
     """Read the files of /secretfile. That happens once, even if the line names several clusters."""
     if not invocation.has("secret") and not invocation.has("secretfile"):
@@ -134,20 +116,12 @@ def with_secrets(invocation: Invocation) -> Invocation:
 
 
 def _clusters(invocation: Invocation) -> Sequence[str | None]:
-    """Return the target clusters.
-
-    A name with commas is a list of clusters if one of its parts has a certificate directory and the whole name has
-    none.
-    """
-    whole = invocation.cluster or ""
-    parts = list(dict.fromkeys(filter(None, split_list(whole))))
-    if (
-        parts[1:]
-        and not certificate_folder(whole).is_dir()
-        and any(certificate_folder(each).is_dir() for each in parts)
-    ):
-        return parts
-    return [invocation.cluster]
+    """Return the target clusters. Commas outside quotes separate them, except in the name of a new cluster."""
+    creates_cluster = invocation.object == "cluster" and (invocation.has("create") or invocation.has("recover"))
+    if creates_cluster or "," not in (invocation.cluster or ""):
+        return [invocation.cluster]
+    names = filter(None, split_list(invocation.cluster or ""))
+    return list(dict.fromkeys(names)) or [invocation.cluster]
 
 
 def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -29,24 +29,12 @@ from cluster_cli.inputs.lists import split_list
 
 
 class SyntaxProblem(Exception):
-    """A syntax error in the command line. ``object`` names the object whose help applies.
+    """A syntax error in the command line. ``object`` names the object whose help applies."""
 
-    A message that is slow to make can be given as a function. The router parses Linux-style lines too, and never reads
-    their messages.
-    """
-
-    def __init__(self, message: str | Callable[[], str], object_: str = "cluster") -> None:
-        super().__init__()
-        self._message = message
+    def __init__(self, message: str, object_: str = "cluster") -> None:
+        super().__init__(message)
+        self.message = message
         self.object = object_
-
-    @property
-    def message(self) -> str:
-        """The problem and its remedy."""
-        return self._message if isinstance(self._message, str) else self._message()
-
-    def __str__(self) -> str:
-        return self.message
 
 
 FORMATS: Final[Mapping[str, str]] = {
@@ -79,11 +67,8 @@ ARGS_MAX: Final = 4_096
 """The maximum number of arguments. The operating system's own limit is of the same order."""
 
 
-def parse(args: Sequence[str], *, derived: bool = False) -> Invocation:
-    """Parse a command line without the program name. Raises SyntaxProblem.
-
-    The word of a derived object (:mod:`.derived`) is the name of a cluster, unless ``derived``.
-    """
+def parse(args: Sequence[str]) -> Invocation:
+    """Parse a command line without the program name. Raises SyntaxProblem."""
     if len(args) > ARGS_MAX:
         raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.")
     rest = list(args)
@@ -91,13 +76,15 @@ def parse(args: Sequence[str], *, derived: bool = False) -> Invocation:
         if len(token) > 1 and token[0] in DASHES:
             raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.")
     cluster = _take_cluster(rest)
-    spec = _take_object(rest, derived)
+    spec = None if cluster is None and _begins_with_cluster(rest) else _take_object(rest)
     if spec is None and rest and not is_option(rest[0]):
         if cluster is not None:
             raise SyntaxProblem(f"{rest[0]!r} is not an object; {suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS}")
         cluster = rest.pop(0)
-        spec = _take_object(rest, derived)
+        spec = _take_object(rest)
         if spec is None and rest and not is_option(rest[0]):
+            if cluster in SUBJECTS:
+                raise SyntaxProblem(f"'cluster {cluster}' is a Linux-style command, and takes no option with a slash.")
             hint = suggestion(cluster, OBJECT_KEYWORDS) or suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS
             raise SyntaxProblem(f"Neither {cluster!r} nor {rest[0]!r} is an object; {hint}")
     if spec is None and list(args) == [cluster]:
@@ -180,25 +167,40 @@ def _take_cluster(rest: list[str]) -> str | None:
     return None
 
 
-def _take_object(rest: list[str], derived: bool) -> ObjectSpec | None:
-    if derived and rest and is_derived(rest[0].casefold()):
+def _begins_with_cluster(words: Sequence[str]) -> bool:
+    """Return whether the first word names a cluster, even if a derived object (:mod:`.derived`) has that word."""
+    if not words[1:] or words[0].casefold() in OBJECT_KEYWORDS:
+        return False
+    if words[1].casefold() in OBJECT_KEYWORDS:
+        return words[0].casefold() not in DERIVED  # The usual remote command does not wait for a search for plug-ins.
+    options = (CLUSTER.option(keyword_of(word)) for word in words if is_option(word))
+    names = {option.name for option in options if option}
+    return is_option(words[1]) and "create" in names and not names.isdisjoint(("ipaddress", "nodes"))
+
+
+def _take_object(rest: list[str]) -> ObjectSpec | None:
+    word = rest[0].casefold() if rest and not is_option(rest[0]) else ""
+    spec = OBJECT_KEYWORDS.get(word)
+    if spec is None and is_derived(word):
         from cluster_cli.cluster_exe.derived import object_of
 
-        return object_of(rest.pop(0).casefold())
-    if rest and not is_option(rest[0]):
-        found = OBJECT_KEYWORDS.get(rest[0].casefold())
-        if found is not None:
-            rest.pop(0)
-            return found
-    return None
+        spec = object_of(word)
+    if spec is not None:
+        rest.pop(0)
+    return spec
 
 
 def is_option(arg: str) -> bool:
-    """Return whether a word is an option. A path has a second slash before any ``:`` or ``=``."""
+    """Return whether a word is an option. A path has a dot or a second slash before any ``:`` or ``=``."""
     return len(arg) > 1 and arg[0] in "/-" and not _PATH.match(arg)
 
 
-_PATH: Final = re.compile(r"/[^:=]*/")
+_PATH: Final = re.compile(r"/[^:=]*[/.]")
+
+
+def keyword_of(option: str) -> str:
+    """Return ``moveto`` for ``/moveto:NODE2`` or ``--moveto``."""
+    return _split_option(option)[0]
 
 
 def _split_option(arg: str) -> tuple[str, str | None]:
@@ -223,8 +225,7 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
         return Option(name="cluster", argument=argument), 1
     found = spec.option(keyword)
     if found is None:
-        typed = rest[0]
-        raise SyntaxProblem(lambda: f"{spec.name} has no option {typed!r}; {_option_hint(spec, keyword)}", spec.name)
+        raise SyntaxProblem(f"{spec.name} has no option {rest[0]!r}; {_option_hint(spec, keyword)}", spec.name)
     if argument is None and rest[1:2] and rest[1] in ("/?", "-?", "/help", "--help"):
         return Option(name=found.name), 1
     match found.argument:

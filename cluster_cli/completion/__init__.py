@@ -15,6 +15,7 @@ from cluster_cli.completion import cluster_exe, linux_style
 from cluster_cli.completion.names import FileNames, Names
 from cluster_cli.output import render
 from cluster_cli.verbs import program
+from cluster_cli.verbs.words import has_slash_option, split_words
 
 WANTS_FILES: Final = 10
 """The exit code that tells the shell to complete file names."""
@@ -39,11 +40,17 @@ def candidates(args: Sequence[str], socket_path: str | None) -> list[str]:
         found = ["text", "json", "yaml"]
     else:
         with contextlib.closing(Names(_value(before, "--cluster"), _value(before, "--socket") or socket_path)) as names:
-            if line.is_complete and not program.has_slash_option(line, [*line.rest, prefix], partial=True):
+            if line.is_complete and not _has_slash_option(before, prefix):
                 found = linux_style.arguments(line, prefix, names)
             else:
                 found = [*linux_style.commands(line, prefix), *cluster_exe.candidates(words, prefix, names)]
     return [each for each in dict.fromkeys(found) if _bare(each).casefold().startswith(prefix.casefold())]
+
+
+def _has_slash_option(before: Sequence[str], prefix: str) -> bool:
+    """Apply the router's rule. A slash alone counts as the beginning of an option."""
+    line = split_words(before)
+    return has_slash_option(line._replace(rest=(*line.rest, "/?" if prefix == "/" else prefix)))
 
 
 def _bare(word: str) -> str:

@@ -27,7 +27,6 @@ _OTHER_WORDS: Final = {
     **dict.fromkeys(("cat", "edit"), "config export"),
 }
 """First words that people try, with the commands that they probably mean."""
-_NOT_FOUND: Final = {"fence": "fence-device-not-found", "resourcetype": "type-not-found"}
 
 
 def of_refused_line(words: Sequence[str]) -> str:
@@ -78,31 +77,9 @@ def _omitted_verb(line: program.Line) -> str:
 
 
 def of_failed_line(words: Sequence[str], code: str) -> str:
-    """Return the error for a cluster.exe line that failed with ``code`` because it took a command's word for a name.
-
-    The result is an empty string for any other failure.
-    """
-    line = program.split(words)
-    typed = " ".join(("cluster", *line.path))
-    if code == "unknown-cluster" and not line.path:
-        meant = _first_word_meant(words)
-        return f"There is no command or cluster {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
-    if code == "unknown-cluster" and line.path[0] not in OBJECT_KEYWORDS:
-        verb = _omitted_verb(line)
-        meant = shlex.join(("cluster", *line.path, verb, *line.rest)) if verb else f"{typed} --help"
-        remedy = f"For the command, use '{meant}'."
-        return f"This line names a cluster {line.path[0]!r}, which is unknown. {remedy}"
-    if not names_missing_object(words, code):
-        return ""
-    missing = f"there is no {OBJECT_KEYWORDS[words[0]].name} named {words[1]!r}"
-    return f"'{typed}' has a missing or invalid argument, and {missing}. See '{typed} --help'."
-
-
-def names_missing_object(words: Sequence[str], code: str) -> bool:
-    """Return whether the line failed because no object is named like the command in it, as in ``group list``."""
-    line = program.split(words)
-    spec = OBJECT_KEYWORDS.get(words[0]) if line.path[1:] and words[1:] else None
-    return spec is not None and code == _NOT_FOUND.get(spec.name, f"{spec.name}-not-found")
+    """Return the error for a line whose unknown cluster is probably a mistyped command, or an empty string."""
+    meant = _first_word_meant(words) if code == "unknown-cluster" and not program.split(words).path else ""
+    return f"There is no command or cluster {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
 
 
 def _first_word_meant(words: Sequence[str]) -> str:

@@ -2,34 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Any
 
 import click
 
 from cluster_cli.commands import kinds
-from cluster_cli.commands.declaration import Command, Parameter, flag, option
+from cluster_cli.commands.declaration import Command, Parameter
 from cluster_cli.verbs.session import LinuxSession
-
-WAIT_S_MAX: Final = 86_400
-
-_OF_QUERIES: Final = (
-    option("--output", kinds.Choice("text", "json", "yaml"), "The output format.", "-o"),
-    option("--cluster", kinds.Word("name"), "A remote cluster: its name, or HOST:PORT of a node."),
-    option("--socket", kinds.FILE, "The socket of the local cluster service."),
-)
-_OF_LOCAL_CHANGES: Final = (
-    flag("--force", "Make the change even if it is risky."),
-    option("--reason", kinds.Anything("text"), "Record this reason in the event history."),
-    flag("--wait", "Wait for the result without a limit, also in a script."),
-    option("--timeout", kinds.Amount("duration", "s", 0, WAIT_S_MAX), "Wait at most this long."),
-    flag("--no-wait", "Return as soon as the change is accepted."),
-    *_OF_QUERIES,
-)
-COMMON: Final = {
-    "query": _OF_QUERIES,
-    "local": _OF_LOCAL_CHANGES,
-    "change": (flag("--dry-run", "Show what would change, stop or move; do nothing."), *_OF_LOCAL_CHANGES),
-}
+from cluster_cli.verbs.words import COMMON
 
 
 class Parser(click.Command):

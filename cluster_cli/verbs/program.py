@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
@@ -12,8 +11,7 @@ import click
 from clussvc.model.reports import Report
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
-from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
-from cluster_cli.commands import SECTIONS, SUBJECTS, declaration, find_subject, installed_subjects, is_derived
+from cluster_cli.commands import SECTIONS, SUBJECTS, declaration, find_subject, installed_subjects
 from cluster_cli.commands.declaration import commands_of
 from cluster_cli.output import render
 from cluster_cli.session import UsageError
@@ -21,12 +19,9 @@ from cluster_cli.verbs import aliases
 from cluster_cli.verbs.aliases import is_reserved
 from cluster_cli.verbs.errors import ExitCode, print_failure
 from cluster_cli.verbs.parser import Parser
+from cluster_cli.verbs.words import split_words
 
-_LEADING_OPTIONS: Final = ("--output", "-o", "--socket", "--cluster")
-"""The options that may also stand before the command's words."""
 _HELP: Final = ("--help", "-h")
-_SHARED: Final = {(word,) for word in SUBJECTS if word in OBJECT_KEYWORDS}
-"""For a command that the cluster.exe grammar has under the same name, a mistake keeps the exit code of that syntax."""
 
 _INTRODUCTION: Final = """Administer a high-availability cluster.
 
@@ -106,61 +101,11 @@ class Line(NamedTuple):
 
 def split(args: Sequence[str]) -> Line:
     """Find the command that the first words name."""
-    start = 0
-    while start < len(args) and args[start].partition("=")[0] in _LEADING_OPTIONS:
-        start += 1 if "=" in args[start] else 2
-    leading, words = tuple(args[:start]), aliases.expand(args[start:])
-    declared = commands_of(words[0]).get(words[:2]) if words[1:] else None
+    leading, path, declared, rest = split_words(args)
     if declared is not None:
-        return Line(leading, words[:2], Parser(declared), words[2:])
-    top = top_command(words[0]) if words else None
-    if top is None:
-        return Line(leading, (), ROOT, words)
-    return Line(leading, words[:1], top, words[1:])
-
-
-def overrides_grammar(args: Sequence[str]) -> bool:
-    """Return whether ``--help`` or ``--`` makes a line Linux-style that the cluster.exe grammar accepts."""
-    line = split(args)
-    if has_slash_option(line, line.rest):
-        return False
-    if line.is_complete:
-        return "--help" in line.rest or "--" in line.rest
-    return line.rest == ("--help",)
-
-
-def recognizes(args: Sequence[str]) -> bool:
-    """Return whether a line that the cluster.exe grammar refuses is a Linux-style one.
-
-    Otherwise the error of that grammar is the more helpful one.
-    """
-    line = split(args)
-    if has_slash_option(line, line.rest):
-        return False
-    if line.is_complete and line.path in _SHARED:
-        return is_valid(args) or not {*_HELP}.isdisjoint(line.rest)
-    if line.is_complete or line.rest == ("-h",) or (not line.path and line.rest == ("help",)):
-        return True
-    return bool(line.path) and line.path[0] not in OBJECT_KEYWORDS
-
-
-def has_slash_option(line: Line, words: Sequence[str], *, partial: bool = False) -> bool:
-    """Return whether one of the words is a cluster.exe option rather than a path or a name after ``--``.
-
-    With ``partial``, the beginning of an option counts too.
-    """
-    words = [*itertools.takewhile(lambda word: word != "--", words)]
-    spec = OBJECT_KEYWORDS.get(line.path[0]) if line.path else None
-    if spec is None:
-        return len(line.path) < 2 and any(
-            word.startswith("/") for word in words[: None if line.path and is_derived(line.path[0]) else 1]
-        )
-    takes_paths = any(each.type.name == "file" for each in line.command.params if isinstance(each, click.Argument))
-    return any(
-        (not before and spec.args_max) or (not takes_paths and (partial or spec.option(word[1:].partition(":")[0])))
-        for before, word in zip(["", *words], words, strict=False)
-        if word.startswith("/") and not before.startswith("--")
-    )
+        return Line(leading, path, Parser(declared), rest)
+    subject = top_command(path[0]) if path else None
+    return Line(leading, path, subject or ROOT, rest)
 
 
 def parameters(args: Sequence[str]) -> dict[str, Any]:
@@ -168,14 +113,6 @@ def parameters(args: Sequence[str]) -> dict[str, Any]:
     line = split(args)
     words = [*line.leading, *_with_timeout_option(line.rest)]
     return line.command.make_context(None, words, help_option_names=[]).params
-
-
-def is_valid(args: Sequence[str]) -> bool:
-    """Return whether a line is a complete command with valid arguments."""
-    try:
-        return split(args).is_complete and parameters(args) is not None
-    except click.ClickException:
-        return False
 
 
 def all_commands() -> Iterator[tuple[tuple[str, ...], click.Command]]:

@@ -47,7 +47,7 @@ class FakeConsole:
     def command(self, *words: str) -> Any:
         """Run a ``cluster`` command beside the console, and return its data."""
         with contextlib.closing(Session(socket_path=self.socket, json=True)) as session:
-            return run_command(parse(words, derived=True), session).data
+            return run_command(parse(words), session).data
 
     def query(self, object_: str, method: str, *args: Any) -> Any:
         """Call a method of the API beside the console."""

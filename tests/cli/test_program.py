@@ -172,7 +172,7 @@ def test_nlb_from_another_machine(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("line", "unneeded"),
     [
-        ("group", ("click", "cluster_cli.verbs")),
+        ("group", ("click", "cluster_cli.verbs.program")),
         ("status", ("cluster_cli.verbs.commands.groups", "cluster_cli.verbs.properties")),
         (
             "group list --all",

@@ -93,7 +93,8 @@ def test_no_example_that_the_grammar_accepts_is_taken_for_a_linux_style_command(
     accepted = [line for line in lines if is_accepted(line) and "--help" not in line and "--" not in line]
 
     assert len(accepted) > 50
-    assert [] == [line for line in accepted if is_linux_style(line) and not program.is_valid(line)]
+    for line in filter(is_linux_style, accepted):
+        check_linux_style(line)
 
 
 @pytest.mark.parametrize("arguments", CLUSTER_COMMANDS)

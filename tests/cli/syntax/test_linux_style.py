@@ -462,13 +462,6 @@ def test_the_verbs_of_other_tools_work_in_scripts(run):
     assert run("group list --output json").stdout == run("group list --all -o json").stdout
 
 
-def test_a_command_wins_over_an_object_with_its_name(run):
-    run("group create list")
-
-    assert run("group list").stdout == run("group list --all").stdout
-    assert run("group list /status").stdout.startswith("Listing status for resource group 'list'")
-
-
 @pytest.mark.parametrize("name", ["/node.yaml", "x is not a text.yaml", "cluster group A /online"])
 def test_the_name_of_a_file_is_not_rewritten(run, name):
     assert f"Error: {name} cannot be read" in run(f"config apply '{name}'").stderr

@@ -9,6 +9,7 @@ import click
 
 from cluster_cli.exit_codes import MEANINGS, ExitCode
 from cluster_cli.verbs import aliases, parser, program
+from cluster_cli.verbs.words import COMMON
 from tests.docs.generate.markdown import code, from_help, section, table
 
 
@@ -52,9 +53,9 @@ def _commands() -> str:
 
 def _common_options() -> str:
     rows = []
-    for option in parser.COMMON["change"]:
+    for option in COMMON["change"]:
         typed, help_ = _option_row(parser._parameter(option))
-        rows.append((typed, "all" if option in parser.COMMON["query"] else "changes", help_))
+        rows.append((typed, "all" if option in COMMON["query"] else "changes", help_))
     return table(("Option", "Commands", "Effect"), rows)
 
 

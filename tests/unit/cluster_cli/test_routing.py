@@ -5,20 +5,28 @@ import shlex
 import pytest
 
 from cluster_cli import routing
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.verbs import program
 from tests.cli.command_lines import is_accepted, random_lines, words_for_grammar
 
 
 @pytest.mark.suite("exhaustive")
-def test_a_line_that_the_grammar_accepts_keeps_its_meaning_unless_it_is_a_valid_command():
+def test_a_valid_line_changes_its_syntax_only_if_it_begins_with_a_command():
     lines = random_lines(seed=32, count=4_000)
     accepted = [line for line in lines if is_accepted(line)]
 
     assert sum(program.split(line).is_complete for line in accepted) > 300, "too few lines look like both syntaxes"
     assert sum(map(routing.is_linux_style, lines)) > 1_000
-    taken = {routing.grammar_words(line) for line in accepted if routing.is_linux_style(line)}
-    assert taken and all(map(program.is_valid, taken))
+    taken = [line for line in accepted if routing.is_linux_style(line)]
+    assert taken and all(program.split(line).path for line in taken)
     assert [] == [line for line in accepted if routing.grammar_words(line) != words_for_grammar(line)]
+
+
+def test_no_arguments_turn_a_command_into_a_name():
+    commands = [path for path, _ in program.all_commands() if path[1:] or path[0] not in OBJECT_KEYWORDS]
+
+    for rest in ((), ("WEB",), ("--status",), ("a", "b", "c", "d", "e"), ("/srv/web",), ("--", "/status")):
+        assert [] == [path for path in commands if not routing.is_linux_style((*path, *rest))], rest
 
 
 @pytest.mark.parametrize(
@@ -26,11 +34,22 @@ def test_a_line_that_the_grammar_accepts_keeps_its_meaning_unless_it_is_a_valid_
     [
         "status /ver",
         "status --version",
-        "config node",
+        "config node /status",
+        "history /ver",
         "group move /online",
-        "group move --online",
-        "node drain",
-        "node stop --force",
+        "group move --wait /online",
+        "resource add-checkpoint /status",
+        "postgresql status /status",
+        "postgresql reinit NODE2 /reinit",
+        "group WEB",
+        "group WEB --online",
+        "PROD group list",
+        "operation",
+        "token --list",
+        "explain WEB --at 1h",
+        "stress WEB --minutes 5",
+        "validate WEB --report /r --output json",
+        "import /cib.xml",
         "events --since 1h",
         "shutdown",
         "group move /?",
@@ -57,6 +76,23 @@ def test_cluster_exe_syntax(line):
         "--output json status",
         "--cluster PROD status",
         "status WEB",
+        "config node",
+        "group move --online",
+        "node drain",
+        "node stop --force",
+        "validate --hosts a,b",
+        "-o json validate",
+        "explain --last WEB",
+        "explain --at 1h WEB",
+        "stress WEB --force",
+        "deploy /app",
+        "apply -f /app",
+        "config import-from /version /list",
+        "resource run APP /status",
+        "resource add-file APP /online /offline",
+        "file-server chown FILES anna /status",
+        "group move WEB --reason /online",
+        "quorum set disk --pth /export",
         "status --reason x",
         "stop",
         "stop --force",

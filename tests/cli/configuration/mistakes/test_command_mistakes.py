@@ -34,7 +34,7 @@ def test_a_mistyped_command_gets_one_line_with_the_command_meant(web):
         done = web(line)
         assert (code, 1, True) == (done.exit_code, done.output.count("\n"), advice in done.stderr), done.output
     assert "System error 87" in web("group Cluster Group").stderr
-    assert '"code": "group-not-found"' in web("group move --output json").stdout
+    assert '"code": "bad-syntax"' in web("group move --output json").stdout
 
 
 def test_list_shows_the_list_even_if_an_object_has_that_name(web):
@@ -160,7 +160,6 @@ def test_status_shortens_nothing_in_a_pipe_and_names_the_node_of_a_missing_repli
 
 def test_a_missing_command_or_a_name_of_another_kind_is_pointed_out(web):
     for line, code, advice in (
-        ("availability", 217, "'cluster availability show'"),
         ("availability WEB", 2, "'cluster availability show WEB'"),
         ("availability --since 1h", 2, "'cluster availability show --since 1h'"),
         ("availability shoow", 2, "Did you mean 'show'"),
@@ -173,6 +172,7 @@ def test_a_missing_command_or_a_name_of_another_kind_is_pointed_out(web):
     ):
         done = web(line)
         assert (code, 1, True) == (done.exit_code, done.output.count("\n"), advice in done.stderr), done.output
+    assert web("availability --help").output == web("availability").output
     assert "System error 5013" in web("explain WBE /last").stderr
 
 
