@@ -50,7 +50,7 @@ from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, outcome_unknown
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import NotUtf8, read_text
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -191,7 +191,9 @@ def _is_host(target: str) -> bool:
 def _read_endpoints(path: Path) -> list[tuple[str, int]]:
     """Return the endpoints in an ``addresses`` file. Raises ClusterError(``no-certificate``) if it is unusable."""
     try:
-        targets = [listed_target(line) for line in read_text(path.read_bytes()).splitlines()]
+        targets = [listed_target(line) for line in read_text(path.read_bytes(), path).splitlines()]
+    except NotUtf8 as problem:
+        raise ClusterError("no-certificate", f"{problem}.") from problem
     except (OSError, ValueError) as problem:
         raise ClusterError("no-certificate", f"{path} cannot be read: {problem}.") from problem
     found = [target.rpartition(":") for target in targets if target]

@@ -67,7 +67,7 @@ def _run(argv: Sequence[str], data: bytes) -> None:
 
 def _url_in(path: str) -> str:
     try:
-        return read_text(Path(path).read_bytes()).strip()
+        return read_text(Path(path).read_bytes(), path).strip()
     except OSError as error:
         raise ValueError(f"{path} cannot be read ({error.strerror}); copy it to every node") from None
 

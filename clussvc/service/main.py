@@ -515,11 +515,15 @@ def _start_command(config: Path) -> str:
 
 def _join(options: argparse.Namespace) -> int:
     from clussvc.comms.join_token import parse_token
+    from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
     from clussvc.setup.bootstrap import join_cluster
     from clussvc.setup.local_addresses import check_local_addresses
 
     if options.token == "-":  # noqa: S105
-        options.token = sys.stdin.read(10_000)
+        try:
+            options.token = read_text(sys.stdin.buffer.read(10_000), STANDARD_INPUT)
+        except NotUtf8 as error:
+            raise ClusterError("bad-token", f"{error}.") from None
     contacts = tuple(address for address, _ in parse_token(options.token).contacts)
     file = _node_config(options, check_local_addresses(options.address, contacts=contacts), cluster=options.cluster)
     joined = join_cluster(options.config, options.token, file)

@@ -14,7 +14,7 @@ from typing import Any
 
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import NotUtf8, read_text
 
 DEFAULT_FILE = Path("/etc/clussvc/node.toml")
 DEFAULT_DATA = Path("/var/lib/clussvc")
@@ -115,9 +115,11 @@ def read_node_config(path: Path) -> NodeConfig:
     except OSError as error:
         raise ClusterError("node-file-bad", f"cannot read {path}: {error.strerror}") from error
     try:
-        values = tomllib.loads(read_text(text))
+        values = tomllib.loads(read_text(text, path))
     except tomllib.TOMLDecodeError as error:
         raise ClusterError("node-file-bad", f"{path} is not valid TOML: {error}") from error
+    except NotUtf8 as error:
+        raise ClusterError("node-file-bad", f"{error}.") from error
     except ValueError as error:
         raise ClusterError("node-file-bad", f"{path}: {error}") from error
     return _check(path, values)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 
 BYTES_MAX: Final = 4_096
 
@@ -39,9 +39,9 @@ def _content(source: str) -> str:
     if len(content) > BYTES_MAX:
         raise _unusable(f"The passphrase file is longer than {BYTES_MAX} bytes; check its name")
     try:
-        return read_text(content)
-    except ValueError:
-        raise _unusable("The passphrase file is not text; save it as UTF-8, or encode a binary key as base64") from None
+        return read_text(content, STANDARD_INPUT if source == "-" else source)
+    except NotUtf8 as error:
+        raise _unusable(str(error)) from None
 
 
 def _prompted(*, confirm: bool) -> str:

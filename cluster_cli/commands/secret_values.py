@@ -11,6 +11,7 @@ from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from clussvc.model.user_input.programs import SETTING_LISTS, VARIABLE_LISTS, split_entry
+from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed, Session, UsageError
 
@@ -59,7 +60,7 @@ def from_environment_file(name: str, text: str) -> Assigned:
 
 
 def read_secret(name: str, source: str) -> str:
-    """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    """Read a value without its final line break. A source that is no file may be the secret, so it is not quoted."""
     from pathlib import Path
 
     from clussvc.model.settings import PROPERTY_BYTES_MAX
@@ -79,17 +80,15 @@ def read_secret(name: str, source: str) -> str:
                 raise UsageError(
                     f"The value for {name} is longer than {PROPERTY_BYTES_MAX} bytes; check the file name."
                 )
-            text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
+            text = read_text(content, STANDARD_INPUT if source == "-" else source).removesuffix("\n").removesuffix("\r")
         except (OSError, RuntimeError) as error:
             reason = getattr(error, "strerror", "no such home directory")
             remedy = "Check its path, which is not shown in case you gave the secret instead."
             raise CommandFailed(
                 Win32.FILE_NOT_FOUND, f"The file for {name} cannot be read: {reason}. {remedy}", "no-file"
             ) from None
-        except UnicodeDecodeError as error:
-            line = error.object.count(b"\n", 0, error.start) + 1
-            remedy = "save it as UTF-8, or a binary key as base64"
-            raise UsageError(f"The value for {name} is not UTF-8 text in line {line}; {remedy}.") from None
+        except NotUtf8 as error:
+            raise UsageError(f"{error}.") from None
     if not text:
         raise UsageError(f"The value for {name} is empty; nothing was changed.")
     return text

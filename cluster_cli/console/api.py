@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import shlex
 import time
@@ -51,6 +52,8 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return commands.run(session, request)
             case {"run": [str(resource), str(line), str(command_id), str(node)]}:
                 return session.call(api.deployment.start_command(resource, _words(line), command_id, node or None))
+            case {"yaml": {"name": str(name), "content": str(content)}}:
+                return _yaml_text(name, content)
             case {"fields": [str(kind), *name]}:
                 return fields.describe(session, kind, *name)
             case {"details": [str(kind), str(name), list(types)]}:
@@ -65,6 +68,17 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
         raise unknown_request()
     finally:
         session.close()
+
+
+def _yaml_text(name: str, content: str) -> str:
+    """Return the text of a chosen file for the page's editor, decoded from base64 and then as a command would."""
+    from cluster_cli.inputs.documents import decode_yaml
+
+    try:
+        data = base64.b64decode(content)
+    except ValueError:
+        raise unknown_request() from None
+    return decode_yaml(data, name)
 
 
 def _words(line: str) -> list[str]:

@@ -12,6 +12,7 @@ import falcon
 from falcon.media.multipart import MultipartFormHandler
 
 from clussvc.model.messages import Message
+from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.user_input.units import FLAGS
 from cluster_cli.http_api.errors import ApiError, bad_argument
 from cluster_cli.http_api.routes import Arguments, Route
@@ -35,7 +36,7 @@ class Upload:
 @dataclass(slots=True)
 class _Form:
     name: str = "The file"
-    files: dict[str, str] = field(default_factory=dict)
+    files: dict[str, bytes] = field(default_factory=dict)
     fields: dict[str, list[str]] = field(default_factory=dict)
 
 
@@ -47,13 +48,13 @@ def read_upload(route: Route, request: falcon.Request, media_type: str) -> Uploa
     if media_type == falcon.MEDIA_MULTIPART:
         _read_parts(request, form)
     else:
-        form.files[DOCUMENT] = _text(request.bounded_stream.read(), "The body")
+        form.files[DOCUMENT] = request.bounded_stream.read()
     if DOCUMENT not in form.files:
         raise bad_argument("The form lacks the YAML file. With curl, add -F document=@FILE.")
-    text = form.files.pop(DOCUMENT)
+    data = form.files.pop(DOCUMENT)
     variables = _variables(form.fields.pop("var", []))
     dry_run = _is_dry_run(form.fields.pop("dry_run", ["false"]))
-    document = documents.from_text(text, variables or None, form.files, name=form.name)
+    document = documents.from_bytes(data, variables or None, form.files, name=form.name)
     given = {name: values if values[1:] else values[0] for name, values in form.fields.items()}
     return Upload(name=form.name, document=document, arguments=route.from_url(given, document.content), dry_run=dry_run)
 
@@ -67,24 +68,19 @@ def _read_parts(request: falcon.Request, form: _Form) -> None:
     try:
         for part in parser.deserialize(request.bounded_stream, request.content_type, request.content_length):
             name = part.name or ""
-            text = _text(part.stream.read(), f"The part {name[:80]!r}")
+            data = part.stream.read()
             if part.filename is None and name != DOCUMENT:
-                form.fields.setdefault(name, []).append(text)
+                form.fields.setdefault(name, []).append(read_text(data, f"The field {name[:80]!r}"))
                 continue
             if name in form.files:
                 raise bad_argument(Message("The form has the file {file!r} twice. Send it once.", file=name[:80]))
-            form.files[name] = text
+            form.files[name] = data
             if name == DOCUMENT and part.filename:
                 form.name = part.filename[:80]
+    except NotUtf8 as problem:
+        raise bad_argument(f"{problem}.") from problem
     except (falcon.HTTPError, ValueError) as problem:
         raise bad_argument(f"The body is not a valid form of at most {PARTS_MAX} parts.") from problem
-
-
-def _text(data: bytes, subject: str) -> str:
-    try:
-        return data.decode()
-    except UnicodeDecodeError:
-        raise bad_argument(f"{subject} is not UTF-8 text. Save it as UTF-8, or binary data as base64.") from None
 
 
 def _variables(assignments: list[str]) -> dict[str, str]:

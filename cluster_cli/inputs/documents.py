@@ -21,7 +21,7 @@ from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from cluster_cli.inputs import yaml_size
 from cluster_cli.inputs.local_files import read_source
@@ -50,6 +50,12 @@ _OBJECT_LISTS: Final = ("groups", "resources", "nodes", "networks", "fence devic
 """The mappings whose keys are names that the user has chosen."""
 _TIMEOUT: Final = "PendingTimeout"
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+
+class _Decoder(yaml.reader.Reader):
+    """PyYAML's decoding. A NUL is the sign of another encoding; the parser reports other control characters."""
+
+    NON_PRINTABLE = re.compile("\0")
 
 
 class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
@@ -103,46 +109,54 @@ class Document:
     locations: Locations
 
 
-def from_text(
-    text: str,
+def decode_yaml(data: bytes, name: str) -> str:
+    """Return the text of a YAML file as PyYAML decodes it: UTF-8, or UTF-16 with a byte order mark.
+
+    Raises CommandFailed.
+    """
+    try:
+        text = _Decoder(data).prefix(len(data) + 1)
+    except yaml.reader.ReaderError as problem:
+        line = data.count(b"\n", 0, problem.position) + 1
+        raise CommandFailed(Win32.INVALID_DATA, f"{NotUtf8(name, line)}.", "bad-document") from None
+    return text.removeprefix("\ufeff").removesuffix("\0")  # The reader marks the end with a NUL.
+
+
+def from_bytes(
+    data: bytes,
     variables: Mapping[str, str] | None = None,
-    files: Mapping[str, str] | None = None,
+    files: Mapping[str, bytes] | None = None,
     *,
     name: str = "The file",
 ) -> Document:
     """Read a document without using the disk or the environment. Raises CommandFailed with the line and a remedy.
 
-    If ``variables`` is None, ``${NAME}`` is plain text. ``files`` has the text of each ``source`` by its name.
+    If ``variables`` is None, ``${NAME}`` is plain text. ``files`` has the content of each ``source`` by its name.
     """
-    texts = {os.path.normpath(file): content for file, content in (files or {}).items()}
+    contents = {os.path.normpath(file): content for file, content in (files or {}).items()}
 
     def read_file(file: str) -> str:
-        if os.path.normpath(file) not in texts:
+        if os.path.normpath(file) not in contents:
             raise ValueError(f"{file} was not sent; send it with the document, under that name")
-        return texts[os.path.normpath(file)]
+        return read_text(contents[os.path.normpath(file)], file, keep_mark=True)
 
-    return _load(name, text.removeprefix("\ufeff"), variables, read_file)
+    return _load(name, decode_yaml(data, name), variables, read_file)
 
 
 def from_file(name: str, variables: Mapping[str, str] | None = None) -> Document:
-    """Read a document from a file, or from standard input for ``-``. Raises CommandFailed like ``from_text``."""
+    """Read a document from a file, or from standard input for ``-``. Raises CommandFailed like ``from_bytes``."""
     try:
         data = sys.stdin.buffer.read(BYTES_MAX + 1) if name == "-" else _content(Path(name))
         if len(data) > BYTES_MAX:
             raise ValueError(f"it is larger than {BYTES_MAX >> 20} MiB; split it into several files")
-        text = read_text(data)
     except OSError as problem:
         raise CommandFailed(
             Win32.FILE_NOT_FOUND, f"{name} cannot be read: {problem.strerror or problem}.", "no-file"
         ) from problem
     except ValueError as problem:
         raise _unusable(name, f"{problem}.") from problem
+    text = decode_yaml(data, STANDARD_INPUT if name == "-" else name)
     return _load(name, text, variables, lambda file: read_source(Path(name).parent / os.path.expanduser(file)))
-
-
-def read(name: str) -> dict[str, Any]:
-    """Return the content of a file without variables. A running console of release 0.4.0 calls this."""
-    return from_file(name).content
 
 
 def _load(name: str, text: str, values: Mapping[str, str] | None, read_file: ReadFile) -> Document:

@@ -62,8 +62,6 @@ def environment_items(text: str) -> tuple[str, ...]:
 
 
 def _variable(binding: Binding, statement: str) -> tuple[str, str]:
-    if "\0" in statement:
-        raise ValueError("it has a NUL character; save the file as UTF-8")
     assignment = _ASSIGNMENT.fullmatch(statement)
     if assignment is None:
         raise ValueError("write NAME=VALUE, with only letters, digits and _ in the name, or begin a comment with #")

@@ -10,6 +10,7 @@ from contextvars import ContextVar
 from pathlib import Path
 
 from clussvc.model.settings import FILES_BYTES_MAX
+from clussvc.model.user_input.text import STANDARD_INPUT, read_text
 
 _is_remote = ContextVar("is_remote", default=False)
 
@@ -47,10 +48,4 @@ def read_content(path: Path | None) -> str:
     if len(content) > FILES_BYTES_MAX:
         limit = f"{FILES_BYTES_MAX >> 10} KiB, the limit for configuration files"
         raise ValueError(f"{name} is larger than {limit}; install it with the program")
-    try:
-        return content.decode()
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise ValueError(
-            f"{name} is not UTF-8 text in line {line}; save it as UTF-8, or binary data as base64"
-        ) from None
+    return read_text(content, path or STANDARD_INPUT, keep_mark=True)

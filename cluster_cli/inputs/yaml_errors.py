@@ -28,7 +28,7 @@ def describe_error(problem: yaml.YAMLError, text: str) -> str:
     if not isinstance(problem, yaml.MarkedYAMLError):
         control = yaml.reader.Reader.NON_PRINTABLE.search(text)
         line = text.count("\n", 0, control.start() if control else 0)
-        return f"line {line + 1}: it has a control character; remove it, and save the file as UTF-8"
+        return f"line {line + 1}: it has a control character; remove it"
     mark = problem.problem_mark or problem.context_mark
     line = mark.line if mark is not None else 0
     first = max(0, line - 1)

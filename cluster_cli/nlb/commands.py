@@ -15,7 +15,7 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused, connect, listed_target
 from clussvc.api.requests import Change, Query, R
 from clussvc.api.support.arguments import assigned
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.nlb.config.port_rule import RuleScope
 from cluster_cli.nlb import health, waiting
@@ -611,11 +611,11 @@ def _load_host_list(path: Path) -> Screen:
     try:
         with path.open("rb") as file:
             raw = file.read(HOST_LIST_BYTES_MAX + 1)
-        text = read_text(raw)
+        text = read_text(raw, path)
     except OSError as error:
         raise CommandFailed(Win32.INVALID_FUNCTION, f"{path} cannot be read: {error.strerror}.", "file") from error
-    except ValueError as error:
-        raise UsageError(f"{path}: {error}.") from error
+    except NotUtf8 as error:
+        raise UsageError(f"{error}.") from error
     targets = [target for line in text.splitlines() if (target := listed_target(line))]
     if len(raw) > HOST_LIST_BYTES_MAX or len(targets) > HOST_LIST_LINES_MAX:
         raise UsageError(f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.")

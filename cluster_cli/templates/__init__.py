@@ -29,6 +29,7 @@ from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.model.user_input.programs import VARIABLE_LISTS
+from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.packages.discovery import directory_of, manifests
 from cluster_cli.commands.secret_values import from_environment_file
@@ -339,6 +340,8 @@ def _read(path: Path) -> Template:
         raise CommandFailed(
             Win32.INVALID_FUNCTION, f"The template {path} is missing the key {error}.", "bad-template"
         ) from error
+    except NotUtf8 as error:
+        raise CommandFailed(Win32.INVALID_FUNCTION, f"{error}.", "bad-template") from error
     except (OSError, ValueError, TypeError, AttributeError) as error:
         raise CommandFailed(
             Win32.INVALID_FUNCTION, f"The template {path} cannot be used: {error}.", "bad-template"
@@ -348,10 +351,11 @@ def _read(path: Path) -> Template:
 
 def _content(path: Path) -> dict[str, Any]:
     """Load a template file, merged with the values and resources of its base template (``upon``) if it has one."""
-    content = tomllib.loads(path.read_text(encoding="utf-8-sig"))
+    content = tomllib.loads(read_text(path.read_bytes(), path))
     if upon := content.get("upon"):
         name = str(upon)
-        base = tomllib.loads(_paths()[name].read_text(encoding="utf-8-sig")) if name in _paths() else None
+        base_path = _paths().get(name)
+        base = tomllib.loads(read_text(base_path.read_bytes(), base_path)) if base_path else None
         if base is None or "upon" in base:
             raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")
         content["values"] = {**base.get("values", {}), **content.get("values", {})}

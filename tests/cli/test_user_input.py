@@ -151,8 +151,8 @@ addresses = ["10.77.0.11"]
 """
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_configuration_files_are_read_in_common_encodings(tmp_path: Path, encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_configuration_files_may_have_a_byte_order_mark(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "node.toml"
     path.write_bytes(NODE_FILE.encode(encoding))
     assert read_node_config(path).cluster == "PAYROLL"
@@ -161,7 +161,8 @@ def test_configuration_files_are_read_in_common_encodings(tmp_path: Path, encodi
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        (NODE_FILE.encode("latin-1"), "line 1 is not UTF-8; save the file as UTF-8"),
+        (NODE_FILE.encode("latin-1"), "is not UTF-8 text (line 1)"),
+        (NODE_FILE.encode("utf-16"), "is not UTF-8 text (line 1)"),
         (NODE_FILE.replace("node = ", "# ").encode(), "node is missing"),
         (NODE_FILE.replace("node = ", "Node = ").encode(), "write node for Node"),
         ((NODE_FILE + "Port = 3343\n").encode(), "unknown key Port; write port"),
@@ -178,8 +179,8 @@ def test_mistakes_in_configuration_files_are_named(tmp_path: Path, text: bytes, 
 
 
 def test_an_encoding_error_names_the_line() -> None:
-    with pytest.raises(ValueError, match="line 2 is not UTF-8"):
-        read_text("eins\nzwölf\n".encode("latin-1"))
+    with pytest.raises(ValueError, match=r"numbers is not UTF-8 text \(line 2\)"):
+        read_text(b"\xef\xbb\xbf" + "eins\nölf\n".encode("latin-1"), "numbers")
 
 
 def test_an_unencodable_character_is_shown_as_a_question_mark(admin_socket: str) -> None:

@@ -1,4 +1,4 @@
-"""Unicode handling for text that users type, paste and save: encodings, normalisation and sanitising.
+"""Unicode handling for text that users type, paste and save: decoding, normalisation and sanitising.
 
 Names that differ only in Unicode composition, kind of space or invisible characters become equal, and no input can
 forge a line of output. Use this only at the product's boundaries (commands, remote administration, files). Unicode
@@ -11,14 +11,8 @@ from __future__ import annotations
 import re
 import unicodedata
 
-_BYTE_ORDER_MARKS = (
-    (b"\xff\xfe\x00\x00", "utf-32"),
-    (b"\x00\x00\xfe\xff", "utf-32"),
-    (b"\xef\xbb\xbf", "utf-8-sig"),
-    (b"\xff\xfe", "utf-16"),
-    (b"\xfe\xff", "utf-16"),
-)
-"""Byte order marks and their encodings, longest first."""
+STANDARD_INPUT = "Standard input"
+"""Its name in messages."""
 
 QUOTES = (('"', '"'), ("“", "”"), ("„", "“"), ("„", "”"), ("«", "»"), ("»", "«"), ("”", "”"))
 """Pairs of quotation marks that word processors substitute for plain ones."""
@@ -35,14 +29,28 @@ _ESCAPE_SEQUENCE = r"\x1b(?:\[[0-?]{0,64}[ -/]?[@-~]|\][^\x07\x1b\n]{0,2048}(?:\
 """Colours and cursor movements, window titles and links, and character sets."""
 
 
-def read_text(data: bytes) -> str:
-    """Decode a file as UTF-8, or as its byte order mark indicates. Raises ValueError with the line and the remedy."""
-    encoding = next((encoding for mark, encoding in _BYTE_ORDER_MARKS if data.startswith(mark)), "utf-8")
+class NotUtf8(ValueError):
+    """A file is binary or has another encoding. The message has the file, the line and the remedy, but no full stop."""
+
+    def __init__(self, file: object, line: int) -> None:
+        super().__init__(
+            f"{file} is not UTF-8 text (line {line}). Convert it with 'iconv -f ENCODING -t UTF-8 OLD > NEW', or in "
+            "PowerShell with 'Get-Content OLD | Set-Content -Encoding UTF8 NEW'; encode binary data as base64"
+        )
+
+
+def read_text(data: bytes, file: object, *, keep_mark: bool = False) -> str:
+    """Decode a user's file as UTF-8 with an optional byte order mark. Raises NotUtf8, which names ``file``.
+
+    ``keep_mark`` is for a file that is written again byte for byte.
+    """
     try:
-        return data.decode(encoding)
+        text = data.decode("utf-8" if keep_mark else "utf-8-sig")
     except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise ValueError(f"line {line} is not UTF-8; save the file as UTF-8") from None
+        raise NotUtf8(file, error.object.count(b"\n", 0, error.start) + 1) from None
+    if "\0" in text:  # UTF-16 without a byte order mark is often valid UTF-8.
+        raise NotUtf8(file, text.count("\n", 0, text.index("\0")) + 1)
+    return text
 
 
 def normalize_name(text: str) -> str:

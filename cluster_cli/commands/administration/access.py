@@ -153,7 +153,7 @@ def update_addresses(session: Session) -> None:
     """Add the addresses of all nodes to the cluster's certificate directory."""
     path = certificate_folder(session.target or "") / CERTIFICATE_FILES["addresses"]
     if session.target and path.is_file():
-        known = read_text(path.read_bytes()).splitlines()
+        known = read_text(path.read_bytes(), path).splitlines()
         now = [
             f"{_host(each['addresses'][0])}:{each['admin_port']}"
             for each in session.call(api.node.status())

@@ -22,12 +22,11 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.ocf_agents import NO_VALIDATION
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.security.risks import Risk, RiskKind
-from clussvc.model.user_input.text import read_text
 from clussvc.model.win32 import Win32
 from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination
 from cluster_cli.importers.file_servers.plan import Plan as SharesPlan
-from cluster_cli.importers.file_servers.sources import FILE_BYTES_MAX, Source, decode
+from cluster_cli.importers.file_servers.sources import FILE_BYTES_MAX, Source, source_of
 from cluster_cli.importers.pacemaker import fencing, formats
 from cluster_cli.importers.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan
 from cluster_cli.inputs.lists import split_list
@@ -87,10 +86,11 @@ def run(session: Session, names: Sequence[str], given: Mapping[str, str | None],
         raise CommandFailed(
             Win32.INVALID_PARAMETER, "Give a file, or - for standard input: cluster import FILE", "bad-argument"
         )
-    files, creates = {name: _read(name) for name in names}, confirmed and not session.whatif
-    sources = [Source(text=decode(data), path=None if name == "-" else Path(name)) for name, data in files.items()]
+    creates = confirmed and not session.whatif
+    files = {name: source_of(_read(name), None if name == "-" else Path(name)) for name in dict.fromkeys(names)}
+    sources = [*files.values()]
     is_file_server = any(map(file_servers.format_of, sources))
-    texts = {} if is_file_server else {name: _text(name, data) for name, data in files.items()}
+    texts = {name: source.text for name, source in files.items()}
     target = _target(session, required=creates or session.whatif)
     plan = _shares(sources, options, target, creates) if is_file_server else _translate(texts, options, target)
     return _carry_out(plan, target, creates)
@@ -303,11 +303,3 @@ def _read(name: str) -> bytes:
             Win32.INVALID_PARAMETER, f"{shown} is an archive; unpack it, and import the cib.xml in it.", "bad-argument"
         )
     return data
-
-
-def _text(name: str, data: bytes) -> str:
-    try:
-        return read_text(data)
-    except ValueError as error:
-        shown = "Standard input" if name == "-" else name
-        raise CommandFailed(Win32.INVALID_PARAMETER, f"{shown} cannot be used: {error}.", "bad-argument") from error

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import PurePosixPath
 
 from cluster_cli.importers.file_servers.findings import Findings, Untranslatable
-from cluster_cli.importers.file_servers.sources import Place, as_latin1, is_utf8
+from cluster_cli.importers.file_servers.sources import Place
 
 STATE_DIRECTORIES = (".samba", ".nfs")
 
@@ -28,9 +28,6 @@ class Directories:
     def place(self, written: str, where: Place, *, as_root: bool) -> str:
         """Return the Path of a share. ``as_root`` means that a client can act as root. Raises Untranslatable."""
         old = PurePosixPath(f"/{written.lstrip('/')}")
-        if not is_utf8(written):
-            remedy = "rename the directory with convmv, and convert this file with iconv"
-            raise Untranslatable(where, f"the path {as_latin1(written)} is not UTF-8; {remedy}")
         if not written.startswith("/") or ".." in old.parts or not written.isprintable():
             raise Untranslatable(where, f"{written!r} is not a plain absolute path; write the directory's real path")
         if old == PurePosixPath("/"):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import sanitize
-from cluster_cli.importers.file_servers.sources import Place, as_latin1
+from cluster_cli.importers.file_servers.sources import Place
 
 
 @dataclass(slots=True)
@@ -41,7 +41,7 @@ class Findings:
         if text in self._seen:
             return ""
         self._seen.add(text)
-        return masked_text(sanitize(as_latin1(text), keep=""))
+        return masked_text(sanitize(text, keep=""))
 
 
 class Untranslatable(Exception):

@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
+from clussvc.model.win32 import Win32
+from cluster_cli.session import CommandFailed
 
 FILE_BYTES_MAX: Final = 16 << 20
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*[mK]")
-_UNDECODED: Final = re.compile("[\udc80-\udcff]")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,7 +28,7 @@ class Place:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Source:
-    """An input file. Bytes that are not UTF-8 are kept as surrogates, as in Python's file names."""
+    """An input file."""
 
     text: str
     path: Path | None = None
@@ -61,32 +62,20 @@ class Source:
         return directory / path.name
 
 
-def decode(data: bytes) -> str:
-    """Decode a file by its byte order mark, as UTF-16 without one, or as UTF-8 that may contain other bytes."""
-    if b"\0" in data[:2] and not data.startswith(b"\0\0"):
-        return data.decode("utf-16-be" if data[0] == 0 else "utf-16-le", "replace")
+def source_of(data: bytes, path: Path | None) -> Source:
+    """Decode a file, or standard input for None. Raises CommandFailed."""
     try:
-        return read_text(data)
-    except ValueError:
-        return data.decode("utf-8-sig", "surrogateescape")
+        return Source(text=read_text(data, path or STANDARD_INPUT), path=path)
+    except NotUtf8 as error:
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{error}.", "bad-argument") from error
 
 
 def read_source(path: Path) -> Source:
-    """Read a file that another refers to. Raises OSError."""
+    """Read a file that another refers to. Raises OSError, or CommandFailed if it is not UTF-8."""
     if path.exists() and not path.is_file():
         raise OSError(0, "It is not a regular file")
     with path.open("rb") as file:
         data = file.read(FILE_BYTES_MAX + 1)
     if len(data) > FILE_BYTES_MAX:
         raise OSError(0, f"It is larger than {FILE_BYTES_MAX >> 20} MiB")
-    return Source(text=decode(data), path=path)
-
-
-def is_utf8(text: str) -> bool:
-    """Return whether this part of a file was valid UTF-8."""
-    return not _UNDECODED.search(text)
-
-
-def as_latin1(text: str) -> str:
-    """Read the bytes that were not UTF-8 as Latin-1, with the additions of Windows."""
-    return _UNDECODED.sub(lambda found: bytes([ord(found[0]) & 0xFF]).decode("cp1252", "replace"), text)
+    return source_of(data, path)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.user_input.text import read_text
+from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from cluster_cli.importers.expansion import Expansion
 from cluster_cli.session import CommandFailed
@@ -191,7 +191,9 @@ class Reader:
             try:
                 if path.stat().st_size > FILE_BYTES_MAX:
                     raise ValueError(f"it is larger than {FILE_BYTES_MAX >> 20} MiB")
-                text = read_text(path.read_bytes())
+                text = read_text(path.read_bytes(), path)
+            except NotUtf8 as error:
+                raise refusal(where, str(error)) from error
             except (OSError, ValueError) as error:
                 raise refusal(where, f"{path} cannot be read: {getattr(error, 'strerror', error)}") from error
             self._expansion.add(len(text))

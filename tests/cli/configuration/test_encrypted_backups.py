@@ -46,8 +46,8 @@ def encrypted(cluster, tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     "content",
-    ["öpen sesame".encode(), "öpen sesame\r\n".encode("utf-8-sig"), "öpen sesame\r\n\r\n".encode("utf-16")],
-    ids=["no line break", "BOM and CRLF", "UTF-16"],
+    ["öpen sesame".encode(), "öpen sesame\r\n".encode("utf-8-sig"), "öpen sesame\r\n\r\n".encode()],
+    ids=["no line break", "BOM and CRLF", "empty line"],
 )
 def test_an_encrypted_backup_is_restored(cluster, content):
     assert not zipfile.is_zipfile("b.age") and Path("b.age").stat().st_mode & 0o777 == 0o600
@@ -93,7 +93,7 @@ def test_each_failure_to_read_a_backup_has_its_own_message(cluster):
 
 @pytest.mark.parametrize(
     ("content", "message"),
-    [(b"\r\n", "empty"), (b"a\nb\n", "several lines"), (b"\xff\x01", "not text"), (b"x" * 5_000, "longer than")],
+    [(b"\r\n", "empty"), (b"a\nb\n", "several lines"), (b"\xff\x01", "not UTF-8 text"), (b"x" * 5_000, "longer than")],
     ids=["empty", "two lines", "binary", "long"],
 )
 def test_no_backup_is_written_with_an_unusable_passphrase(cluster, content, message):

@@ -196,7 +196,7 @@ def test_the_console_reads_no_file_that_a_document_names(tmp_path):
         "groups: {G: {Resources: {R: {Parameters: {ConfigFiles: {/a: {source: a.yaml}}}}}}}"
     )
     with for_remote_user(), pytest.raises(CommandFailed, match="console cannot read"):
-        documents.read(str(tmp_path / "a.yaml"))
+        documents.from_file(str(tmp_path / "a.yaml"))
 
 
 def test_a_reload_needs_a_signal_and_a_running_program_and_is_not_exported(cluster):

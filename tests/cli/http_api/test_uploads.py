@@ -4,6 +4,9 @@ import json
 
 import pytest
 
+from clussvc.model.user_input.text import NotUtf8
+from cluster_cli.inputs import documents
+from cluster_cli.session import CommandFailed
 from tests.cli.http_api.support import served_api
 
 FILE = """\
@@ -72,6 +75,30 @@ def test_a_wrong_form_starts_nothing(server, body, problem):
 
     assert reply.status == 400
     assert problem in reply.body["message"]
+    assert not server.access.config().operations
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "cp1252"])
+def test_an_upload_is_decoded_like_the_file_of_a_command(server, tmp_path, encoding):
+    data = FILE.replace("${RELEASE}", "büro").replace("\n", "\r\n").encode(encoding)
+    (tmp_path / "shop.yaml").write_bytes(data)
+    body = form({"document": data.decode(errors="surrogateescape")}, dry_run="true")
+
+    reply = server.with_token().post("deployment/apply", body, FORM)
+
+    if encoding in ("utf-8-sig", "utf-16"):
+        assert "/srv/büro/run" in str(reply.body)
+        assert "/srv/büro/run" in str(documents.from_file(str(tmp_path / "shop.yaml")).content)
+    else:
+        with pytest.raises(CommandFailed) as failed:
+            documents.from_file(str(tmp_path / "shop.yaml"))
+        assert (400, failed.value.report.message) == (reply.status, f"{tmp_path}/{reply.body['message']}")
+
+
+def test_a_source_in_utf_16_without_a_mark_is_refused(server):
+    body = form({"document": WITH_SOURCE % "a", "a": "p\0o\0r\0t\0"}, var="RELEASE=7")
+
+    assert str(NotUtf8("a", 1)) in server.with_token().post("deployment/apply", body, FORM).body["message"]
     assert not server.access.config().operations
 
 

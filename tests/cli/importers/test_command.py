@@ -55,7 +55,7 @@ def test_a_preview_runs_the_checks_and_changes_nothing(cluster, access, line):
 
 
 def test_a_preview_needs_no_cluster(tmp_path):
-    (tmp_path / "pe-input-1.bz2").write_bytes(bz2.compress(WEB.decode().encode("utf-16")))
+    (tmp_path / "pe-input-1.bz2").write_bytes(bz2.compress(WEB.decode().encode("utf-8-sig")))
     data = json.loads(run_cli(tmp_path / "none", ["import", str(tmp_path / "pe-input-1.bz2")], as_data=True).stdout)
     assert ("web", True, False) == (data["groups"][0]["name"], data["complete"], data["checked"])
 

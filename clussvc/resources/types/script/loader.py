@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
+from clussvc.model.user_input.text import NotUtf8
 from clussvc.resources.sdk.errors import CallAborted, describe_error
 from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameters
 
@@ -123,9 +124,11 @@ def _compile(path: str, text: bytes) -> CodeType:
     except (SyntaxError, ValueError) as error:
         if b"\0" in text:
             # Python's own message hides the cause.
-            compiled = text[2:4] == b"\r\n"
-            remedy = "it is compiled; give the path of its source" if compiled else "save it as UTF-8"
-            raise ClusterError("script-syntax", f"the script {path} is not a text file: {remedy}") from error
+            if text[2:4] == b"\r\n":
+                problem = f"the script {path} is not a text file: it is compiled; give the path of its source"
+            else:
+                problem = str(NotUtf8(f"the script {path}", text.count(b"\n", 0, text.index(b"\0")) + 1))
+            raise ClusterError("script-syntax", problem) from error
         line = f", line {error.lineno}" if isinstance(error, SyntaxError) and error.lineno else ""
         raise ClusterError(
             "script-syntax", f"the script {path} is not valid Python: {getattr(error, 'msg', error)}{line}"

@@ -14,7 +14,6 @@ from cluster_cli.importers.file_servers.findings import Untranslatable
 from cluster_cli.importers.file_servers.nfs import clients
 from cluster_cli.importers.file_servers.nfs.syntax import Export, network
 from cluster_cli.importers.file_servers.plan import Plan, Properties
-from cluster_cli.importers.file_servers.sources import is_utf8
 from cluster_cli.importers.plans import PlannedResource
 
 NFS_SHARE: Final = "NFS Share"
@@ -109,7 +108,9 @@ def _share(export: Export, root: str, plan: Plan) -> _Share:
     parts = path.relative_to(root).parts
     name = f"/{'/'.join(parts)}"
     is_plain = len(name) <= NAME_LENGTH_MAX and all(re.fullmatch(r"[\w.-]{1,80}", each) for each in parts)
-    if is_utf8(export.path) and (not is_plain or re.search(r'["\\]', export.path)):
+    if re.search("[\udc80-\udcff]", export.path):  # Octal escapes can spell any bytes.
+        raise Untranslatable(where, "the path is not UTF-8; rename the directory with convmv")
+    if not is_plain or re.search(r'["\\]', export.path):
         problem = "the name of an NFS share has only letters, digits, dots, hyphens and underscores"
         raise Untranslatable(where, f"{problem}; rename the directory, or export its parent")
     entries = clients.entries(export, plan.findings)

@@ -153,7 +153,7 @@ def _entries(source: Source) -> Iterator[list[tuple[Place, str]]]:
 
 
 def _directory(written: str) -> str:
-    data = written.encode(errors="surrogateescape")
+    data = written.encode()
     data = re.sub(rb"\\([0-3][0-7][0-7])", lambda found: bytes([int(found[1], 8)]), data)
     path = re.sub("/+", "/", data.decode(errors="surrogateescape"))
     return path if ".." in path.split("/") else posixpath.normpath(path)

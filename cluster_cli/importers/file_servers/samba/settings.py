@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from typing import Final
 
 from clussvc.resources.types.shares.values import samba_settings
 from cluster_cli.importers.file_servers.findings import Findings, Untranslatable
 from cluster_cli.importers.file_servers.samba.syntax import Setting
-from cluster_cli.importers.file_servers.sources import as_latin1, is_utf8
 
 _REQUIRED: Final = ("required", "mandatory", "force", "forced", "enforced")
 _NOT_PATHS: Final = ("veto files", "hide files", "veto oplock files", "template shell", "template homedir")
@@ -17,8 +15,6 @@ _NOT_PATHS: Final = ("veto files", "hide files", "veto oplock files", "template 
 
 def line(setting: Setting, scope: samba_settings.Scope, findings: Findings) -> str:
     """Return a parameter as an item of Settings. Raises Untranslatable if the property refuses it."""
-    if setting.name in ("server string", "volume"):
-        setting = replace(setting, value=as_latin1(setting.value))
     require_portable(setting)
     if reason := samba_settings.refusal(setting.name, setting.value, scope):
         raise Untranslatable(setting.where, f"{setting.name} cannot be set: {reason}")
@@ -28,12 +24,9 @@ def line(setting: Setting, scope: samba_settings.Scope, findings: Findings) -> s
 
 
 def require_portable(setting: Setting) -> None:
-    """Raise Untranslatable for a value in another encoding or from the environment. It might no longer match."""
+    """Raise Untranslatable for a value from the environment, which might no longer match."""
     if variable := re.search(r"%\$\(\w*\)", setting.value):
         raise Untranslatable(setting.where, f"{variable[0]} comes from the old server's environment; write its value")
-    if not is_utf8(setting.value):
-        remedy = "convert the file, as with 'iconv -f latin1 -t utf8'"
-        raise Untranslatable(setting.where, f"the value of {setting.name} is not UTF-8; {remedy}")
 
 
 def encryption(setting: Setting | None) -> str:

@@ -15,7 +15,6 @@ from cluster_cli.importers.file_servers.plan import Properties
 from cluster_cli.importers.file_servers.samba import access, domain, parameters, settings, unneeded
 from cluster_cli.importers.file_servers.samba.server import HOST_LISTS, note_unneeded
 from cluster_cli.importers.file_servers.samba.syntax import Section, Setting, split_list
-from cluster_cli.importers.file_servers.sources import as_latin1
 
 HOMES_PARENT: Final = "parent-of-home-directories$"
 """The share that holds the home directories. It is closed to all, because no Windows account has so long a name."""
@@ -48,7 +47,7 @@ def translate(share: Section, server: Section, directories: Directories, finding
     _require_files(share, server)
     if is_homes(share):
         _restrict_to_owners(share, server, findings)
-    name = HOMES_PARENT if is_homes(share) else as_latin1(share.name)
+    name = HOMES_PARENT if is_homes(share) else share.name
     if reason := problem_with_name(name):
         raise Untranslatable(share.where, f"{reason}; rename the share")
     values = _plain_properties(share, findings)
@@ -64,7 +63,7 @@ def translate(share: Section, server: Section, directories: Directories, finding
     lines += [f"{each} =" for each in HOST_LISTS if server.value(each) and each not in share.settings]
     if share.is_on("wide links"):
         findings.note(share.place("wide links"), "links out of the share now lead to the files of the owning node")
-    if reason := problem_with_path(as_latin1(directory(share))):
+    if reason := problem_with_path(directory(share)):
         raise Untranslatable(share.place("path"), f"{reason}; rename the directory")
     path = directories.place(directory(share), share.place("path"), as_root=_acts_as_root(share, server))
     more: Properties = {"ShareSubDirs": "1"} if is_homes(share) else {}
@@ -127,7 +126,7 @@ def closed_homes(homes: Section, lines: Sequence[str], left_out: Sequence[str], 
 
     The denial is written like the entry that admits the owner, so Samba resolves either both or neither.
     """
-    written = (" ".join(as_latin1(name).split()) for name in left_out)
+    written = (" ".join(name.split()) for name in left_out)
     names = [name for name in written if not problem_with_name(name)]
     if not names:
         return [*lines]
@@ -141,8 +140,8 @@ def closed_homes(homes: Section, lines: Sequence[str], left_out: Sequence[str], 
 
 
 def _plain_properties(share: Section, findings: Findings) -> Properties:
-    remark = " ".join(as_latin1(share.value("comment")).split())
-    if re.search(r"%\w", remark := remark if is_homes(share) else remark.replace("%S", as_latin1(share.name))):
+    remark = " ".join(share.value("comment").split())
+    if re.search(r"%\w", remark := remark if is_homes(share) else remark.replace("%S", share.name)):
         findings.note(share.place("comment"), "the variables in the comment are shown as they are written")
     if (caching := _CACHING.get(share.value("csc policy", "manual").lower())) is None:
         raise Untranslatable(share.place("csc policy"), f"Samba refuses this value; use one of {', '.join(_CACHING)}")

@@ -55,7 +55,8 @@ class ClusterModule(AnsibleModule):
         # Ansible's run_command fails with a broken pipe if the program exits without reading its input.
         pipe = subprocess.PIPE
         process = subprocess.Popen([path, *arguments], stdin=pipe, stdout=pipe, stderr=pipe)
-        output, errors = process.communicate(stdin.encode())
+        # Ansible's lookups keep bytes that are not UTF-8 as surrogates. The command gets those bytes, and judges them.
+        output, errors = process.communicate(stdin.encode(errors="surrogateescape"))
         return process.returncode, output.decode(errors="replace"), errors.decode(errors="replace")
 
     def checked(self, name, *arguments, stdin=""):

@@ -8,13 +8,21 @@ from .command import NODE_FILE, CommandError, is_node
 
 DATA_DIRECTORY = "/var/lib/clussvc"
 UNIT = "clussvc"
+NOT_UTF8 = (
+    "{file} is not UTF-8 text (line {line}). Convert it with 'iconv -f ENCODING -t UTF-8 OLD > NEW', or in "
+    "PowerShell with 'Get-Content OLD | Set-Content -Encoding UTF8 NEW'; encode binary data as base64."
+)
+"""The product's message. A module cannot import the product."""
 
 
 def identity():
     """Return ``cluster``, ``cluster_id`` and ``node`` from the node configuration file. Old Pythons lack tomllib."""
     try:
-        with open(NODE_FILE, encoding="utf-8-sig", errors="replace") as file:
+        with open(NODE_FILE, encoding="utf-8-sig") as file:
             text = file.read()
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise CommandError(NOT_UTF8.format(file=NODE_FILE, line=line), "node-file-bad") from None
     except OSError as error:
         raise CommandError(f"{NODE_FILE} cannot be read: {error.strerror}.") from None
     found = {}

@@ -107,3 +107,9 @@ def test_a_directory_that_is_also_shared_over_smb_is_not_cached():
     assert ["/data:Attr_Expiration_Time=0", "/b/inner:Attr_Expiration_Time=0"] == server(plan)["ShareSettings"]
     assert ["MDCACHE.Dir_Chunk=0"] == server(plan)["Settings"]
     assert any("also shared over SMB" in each for each in plan.findings.notes)
+
+
+def test_a_path_whose_octal_escapes_are_not_utf_8_is_left_out():
+    (problem,) = planned("/srv/b\\374ro 192.0.2.0/24(ro)\n").untranslated
+
+    assert "convmv" in problem

@@ -29,7 +29,7 @@ def test_the_defaults_of_debian_lose_only_the_printers():
     assert ["line 27: [printers]", "line 32: [print$]"] == [x.split(", ")[1][:-12] for x in plan.untranslated]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "latin-1"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("newline", ["\r\n", "\r"])
 def test_encodings_and_line_ends(encoding, newline, tmp_path):
     (tmp_path / "saved.txt").write_text((SAMPLES / "debian.conf").read_text(), encoding, newline=newline)
@@ -42,8 +42,6 @@ def test_encodings_and_line_ends(encoding, newline, tmp_path):
         ("valid user = anna", "did you mean 'valid users'"),
         ("only user = yes", "not a parameter"),
         ("read only = yes # always", "write yes or no alone"),
-        ("invalid users = j\udcfcrgen", "not UTF-8"),
-        ("path = /srv/b\udcfcro", "convmv"),
         ("path = /srv/%U", "has a variable"),
         ("path = /srv/../etc", "not a plain absolute path"),
         ("path = /", "root directory"),

@@ -57,7 +57,7 @@ def test_a_service_on_a_promoted_clone():
     ]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_the_cluster_accepts_the_import(tmp_path, encoding):
     access, file = FakeAccess(), tmp_path / "cib.xml"
     access.value_problems = lambda *_: ()

@@ -53,7 +53,7 @@ def test_values_survive_a_round_trip(value: object) -> None:
     [
         (b"groups:\n\tWEB:\n", "line 2: it is indented with a tab"),
         (b"groups:\n  WEB:\n\t  Description: x\n", "a tab"),
-        ("groups:\n  Büro:\n".encode("latin-1"), "line 2 is not UTF-8"),
+        ("groups:\n  Büro:\n".encode("latin-1"), "is not UTF-8 text (line 2)"),
         (b"groups:\n  WEB: {}\n  web: {}\n", "line 3: 'web' appears twice"),
         (b"a: &a {b: *a}\n", "refers to itself"),
         (b"a: !!python/object:os.system x\n", "line 1"),
@@ -65,7 +65,8 @@ def test_values_survive_a_round_trip(value: object) -> None:
         (b"", "it has no sections"),
         (b"a: [b: c]\n", "single values"),
         (b"a: 'b\n", "line"),
-        (b"a: \x00\n", "cannot be used"),
+        (b"a: \x00\n", "is not UTF-8 text (line 1)"),
+        (b"a: 1\nb: \x01\n", "line 2: it has a control character"),
         (b"[" * 100_000, "cannot be used"),
     ],
 )
@@ -73,7 +74,7 @@ def test_an_invalid_file_names_the_line(tmp_path: Path, data: bytes, words: str)
     path = tmp_path / "file.yaml"
     path.write_bytes(data)
     with pytest.raises(CommandFailed) as failed:
-        documents.read(str(path))
+        documents.from_file(str(path))
     assert words in str(failed.value)
 
 
@@ -87,7 +88,7 @@ def test_alias_expansion_is_limited() -> None:
 def test_a_byte_order_mark_selects_the_encoding(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "file.yaml"
     path.write_bytes("groups:\r\n  Büro: {}\r\n".encode(encoding))
-    assert documents.read(str(path)) == {"groups": {"Büro": {}}}
+    assert documents.from_file(str(path)).content == {"groups": {"Büro": {}}}
 
 
 @pytest.mark.parametrize(
@@ -120,6 +121,6 @@ def test_a_source_file_counts_each_time_that_it_is_used(tmp_path, monkeypatch):
     path.write_text(f"x-0: &a {{Parameters: {{ConfigFiles: {{/a: {{source: long}}}}}}}}\ngroups:\n{groups}")
 
     with pytest.raises(CommandFailed, match="too large"):
-        documents.read(str(path))
+        documents.from_file(str(path))
 
     assert len(reads) < 410

@@ -2,11 +2,15 @@
 
 import pytest
 
-from cluster_cli.inputs.documents import from_text
+from cluster_cli.inputs.documents import from_bytes
 from cluster_cli.session import CommandFailed
 
 HEAD = "groups:\n G:\n  Resources:\n   R:\n    Parameters:\n     "
 FILES = {"a.env": 'A="${no"\n', "b.env": "A='x y'\nB=2\n", "./key": "${K}\r\n", "empty": "\n"}
+
+
+def from_text(text, variables=None, files=None):
+    return from_bytes(text.encode(), variables, {name: file.encode() for name, file in (files or {}).items()})
 
 
 def parameters(text, variables=None):

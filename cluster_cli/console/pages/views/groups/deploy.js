@@ -1,6 +1,6 @@
 // The forms that deploy a YAML file, or settings of one resource.
 
-import { command, may } from "../../core/api.js";
+import { command, may, post } from "../../core/api.js";
 import { bytes } from "../../core/format.js";
 import { arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
@@ -18,11 +18,11 @@ async function textOf(file) {
   if (file.size > FILE_BYTES_MAX) {
     throw new Error(`${file.name} (${bytes(file.size)}) is too large for the console. Deploy it from a terminal.`);
   }
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer());
-  } catch {
-    throw new Error(`${file.name} cannot be read as UTF-8 text. Choose a YAML file.`);
-  }
+  const data = await file.arrayBuffer().catch(() => {
+    throw new Error(`${file.name} cannot be read, or has changed since you chose it. Choose it again.`);
+  });
+  const content = btoa(Array.from(new Uint8Array(data), (byte) => String.fromCharCode(byte)).join(""));
+  return post({ yaml: { name: file.name, content } });
 }
 
 function deployForm() {

@@ -131,7 +131,7 @@ def test_bad_scripts_fail_with_the_reason(driver: Driver, tmp_path: Path, text: 
 @pytest.mark.parametrize(
     ("content", "way_out"),
     [
-        ("# Köln\nX = 1\n".encode("utf-16"), "save it as UTF-8"),
+        ("# Köln\nX = 1\n".encode("utf-16"), "is not UTF-8 text"),
         (MAGIC_NUMBER + bytes(12) + b"compiled", "it is compiled; give the path of its source"),
     ],
 )
