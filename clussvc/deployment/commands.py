@@ -158,7 +158,8 @@ def set_(
         "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, row["type"])
     )
     common = [*values.common]
-    if values.secret and secret_values.can_mark(session, values, (), lambda: row["type"]):
+    if values.secret:
+        secret_values.check_marks(session, values, ())
         rows = session.call(api.resource.properties(resource))
         marked: Any = next(one["value"] for one in rows if one["name"] == SECRET_PROPERTIES)
         common.append(secret_values.marks_assignment([*marked, *values.secret]))

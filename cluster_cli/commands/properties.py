@@ -97,12 +97,8 @@ def store(
 
 
 def _marks(session: Session, owner: Owner, values: Values) -> list[Change]:
-    def type_name() -> str:
-        return str(session.call(owner.status())[0]["type"]) if owner.kind == "resource" else ""
-
     present = [row["name"] for row in session.call(owner.properties(private=True))]
-    if not secret_values.can_mark(session, values, present, type_name):
-        return []
+    secret_values.check_marks(session, values, present)
     marked = next(row["value"] for row in common_rows(session, owner) if row["name"] == SECRET_PROPERTIES)
     return [owner.set([secret_values.marks_assignment([*marked, *values.secret])], private=False)]
 

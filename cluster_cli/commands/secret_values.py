@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from clussvc import api
 from clussvc.api.requests import Change
@@ -14,8 +14,6 @@ from clussvc.model.user_input.programs import SETTING_LISTS, VARIABLE_LISTS, spl
 from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from cluster_cli.session import CommandFailed, Session, UsageError
-
-MARKS_LEVEL: Final = 2
 
 
 class Values(NamedTuple):
@@ -94,40 +92,24 @@ def read_secret(name: str, source: str) -> str:
     return text
 
 
-def for_new_object(session: Session, values: Values, type_name: str = "") -> Values:
+def for_new_object(session: Session, values: Values) -> Values:
     """Return the values with the marks among the common properties."""
-    if not values.secret or not can_mark(session, values, (), lambda: type_name):
+    if not values.secret:
         return values
+    check_marks(session, values, ())
     typed = [one for one in values.common if one.name.casefold() == SECRET_PROPERTIES.casefold()]
     marks = marks_assignment([*(name for one in typed for name in one.parts), *values.secret])
     return values._replace(common=[*(one for one in values.common if one not in typed), marks])
 
 
-def can_mark(session: Session, values: Values, present: Iterable[str], type_name: Callable[[], str]) -> bool:
-    """Return whether the cluster can store the marks. Raises UsageError if a secret would stay visible.
-
-    That happens with a misspelled name. Below functional level 2, a cluster hides only the properties that their
-    resource type declares as secret or that look like secrets.
-    """
-    from clussvc.model.security.secrets import looks_secret
-
+def check_marks(session: Session, values: Values, present: Iterable[str]) -> None:
+    """Raise UsageError if a secret would stay visible, as with a misspelled name. ``present`` are the stored names."""
     known = [*(one.name for one in values.private), *present]
     for name in values.secret:
         if "=" in name:
             raise UsageError(f"{session.option('secret')} takes only names; give the value as a property.")
         if name.casefold() not in map(str.casefold, known):
             raise UsageError(f"{name} is not set, so it cannot be secret; there are: {', '.join(known) or 'none'}.")
-    if session.level >= MARKS_LEVEL:
-        return True
-    types = session.call(api.resource_type.types(type_name())) if type_name() else []
-    declared = {one["name"].casefold() for info in types for one in info["private"] if one["secret"]}
-    texts = {one.name.casefold(): one.text for one in values.private}
-    for name in values.secret:
-        if name.casefold() not in declared and not looks_secret(name, texts.get(name.casefold(), "")):
-            raise UsageError(
-                f"{name} can only be marked as secret at functional level 2; run 'cluster upgrade finish'."
-            )
-    return False
 
 
 def marks_assignment(names: Iterable[str]) -> Assigned:

@@ -186,7 +186,7 @@ def create(
 
 def create_with(session: Session, name: str, group: str, type_: str, values: Values, separate: bool = False) -> Screen:
     """Create a resource with these properties."""
-    values = secret_values.for_new_object(session, values, type_)
+    values = secret_values.for_new_object(session, values)
     session.progress(f"Creating resource '{name}'...\n")
     session.change(api.resource.create(name, type_, group, separate, [*values.common], [*values.private]))
     return common.table(session, "resource", name)

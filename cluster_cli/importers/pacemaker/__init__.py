@@ -17,7 +17,6 @@ from cluster_cli.importers.pacemaker.dependencies import translate_dependencies
 from cluster_cli.importers.pacemaker.fencing import translate_fencing
 from cluster_cli.importers.pacemaker.grouping import form_groups
 from cluster_cli.importers.pacemaker.leftovers import report_leftovers
-from cluster_cli.importers.pacemaker.levels import restrict_to_level
 from cluster_cli.importers.pacemaker.locations import translate_locations
 from cluster_cli.importers.pacemaker.nodes import ban_other_nodes, drop_agent_state, translate_nodes
 from cluster_cli.importers.pacemaker.plan import ImportPlan
@@ -39,7 +38,6 @@ def translate(text: str, cluster_nodes: Sequence[str] = (), level: int = LEVEL_M
     translate_priorities(plan, constraints)
     translate_capacity(cib, plan)
     ban_other_nodes(plan)
-    restrict_to_level(plan)
     count = len(plan.untranslated)
     translate_fencing(cib, plan)
     plan.fence_problems = plan.untranslated[count:]

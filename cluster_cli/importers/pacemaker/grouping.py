@@ -31,11 +31,11 @@ def form_groups(plan: ImportPlan, constraints: Constraints) -> None:
     for each in constraints.colocations:
         dependent, provider = each.dependent[0], each.provider[0]
         group, other = plan.group_of(provider), plan.group_of(dependent)
-        if group is other or group.instances != other.instances or (group.parallel and plan.level >= 2):
+        if group is other or group.instances != other.instances or group.parallel:
             continue
         if each.score == INFINITY:
             same = all(required[one] <= required[provider] for one in other.resources)
-            if same or dependent in inseparable or plan.level < 2:
+            if same or dependent in inseparable:
                 plan.merge(group, other)
         elif each.score > 0 and provider.replica:
             # With a mere preference, a database's address would not follow a switchover of the primary.

@@ -206,14 +206,6 @@ def test_mistakes_change_nothing(run, place, option, code, message):
     assert (message in output, "hunter" in output, stored(place)) == (True, False, before)
 
 
-def test_below_level_2_only_recognised_secrets_are_accepted(run, place):
-    place.access._config = replace(place.access.config(), level=1)
-    assert "functional level" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", given="hunter", code=87)
-    run("res", "R", *SCRIPT, "/secretfile:Password=-", given="hunter-1")
-    run("res", "R", "/secretfile:Password=-", given="hunter-2")
-    assert stored(place)["R"]["Password"] == "hunter-2"
-
-
 def test_the_quorum_path_is_shown_without_its_secrets(run, place):
     path = "store://ann:hunter-1@host/q?Token=hunter-2&Code=hunter%2D3&Zone=a"
     assert "hunter" not in run("/quorum", "/secretfile:path=-", "/wait:0", given=path.replace("Code=hunter%2D3&", ""))

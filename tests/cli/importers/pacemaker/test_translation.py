@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.peers.placement.ours import Cluster
 from clussvc import api
 from clussvc.admin.server import AdminServer
 from cluster_cli.importers.pacemaker import translate
@@ -383,14 +382,6 @@ def test_a_capacity_that_a_node_does_not_list_is_zero():
     plan = translate(with_node(text, 1, values("utilization", cpu=4)))
     assert [["cpu=4"], ["cpu=0"], ["cpu=0"]] == [each.limits for each in plan.nodes.values()]
     assert {"Uses": "cpu=2"} == plan.groups[0].common
-
-
-def test_below_level_2_newer_settings_are_left_out_and_reported():
-    resources = ABC + agent("old", values(target_role="Stopped") + operations(name="monitor", timeout=90))
-    plan = translate(cib(resources, order("a", "b")), level=1)
-    Cluster.with_nodes(plan.nodes, level=1).change(plan.changes())
-    for words, line in zip(("FirmDependencies", "must stay stopped", "MonitorTimeout"), plan.untranslated, strict=True):
-        assert words in line and "functional level 2" in line
 
 
 def test_reports_hide_secrets():
