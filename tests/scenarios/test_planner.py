@@ -14,7 +14,7 @@ given:
   sites: {North: [NODE1, NODE2]}                     # with preferred_site: North; a group has site: and manual: true
   networks: {PUBLIC: {}, HEART: {role: 1}}           # a resource on one: {ADDRESS: {network: PUBLIC}}
 trials: {NODE1: [4, 2]}      # uptime of 4 s and two recent failures; other nodes count as stable
-level: 1                     # the functional level; default 0
+level: 4                     # the functional level; default: the newest
 now: "22:30"                 # UTC; default 12:00
 event: [NODE1 dies, NODE3 returns]     # see happen(); 'it is decided' carries out one plan
 ```
@@ -63,12 +63,12 @@ from clussvc.groups.planning.planner import Plan, plan
 from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
-from clussvc.resources.types.catalogue import built_in_declarations
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 DIRECTORY = Path(__file__).parent / "planner"
 NAMES = sorted(path.stem for path in DIRECTORY.glob("*.yaml"))
@@ -108,15 +108,13 @@ class World:
             preferred_site=given.get("preferred_site", ""),
             cluster=ClusterId("c"),
             name="C",
-            level=scenario.get("level", 0),
+            level=scenario.get("level", LEVEL_MAX),
+            types=BUILT_IN_TYPES,
             utc_offset_min=scenario.get("utc_offset_min", 0),
             next_node_id=len(nodes) + 1,
             nodes={node.id: node for node in nodes},
             networks={network.id: network for network in networks},
         )
-        if self.config.level >= 1:
-            types = {each.name.casefold(): RegisteredType(declaration=each) for each in built_in_declarations()}
-            self.config = replace(self.config, types=types)
         groups = [self._group(name, words or {}) for name, words in given.get("groups", {}).items()]
         self.config = replace(self.config, groups={group.id: group for group in groups})
         resources = [

@@ -23,7 +23,7 @@ class LargeWorld(World):
     def __init__(self, *, nodes: int, timing: Timing, seed: int = 0) -> None:
         self._woken_ms: dict[NodeId, int] = {}
         with patch.object(members, "NODES_MAX", nodes):
-            super().__init__(nodes=nodes, seed=seed, timing=timing, newest=True)
+            super().__init__(nodes=nodes, seed=seed, timing=timing)
         self.short_heartbeats = False  # The size decides, as in the service.
         for machine in self.nodes.values():
             machine.stored = [(len(self.entries), self.config)]

@@ -23,7 +23,6 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timing, auto_timing
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.replicas import MODES, SimDatabase
@@ -70,7 +69,7 @@ RECOVERY_MS = 40_000
 OUTAGES_FROM = 30_000_000
 """From this seed on, a dependency of the resources is unavailable on all nodes for a minute.
 
-Every fifth cluster also stays at functional level 3 or below, with some nodes of an earlier release.
+Every fifth cluster is also in a rolling upgrade: it has the level of the previous release, which some nodes still run.
 """
 
 STALLS_FROM = 40_000_000
@@ -145,8 +144,6 @@ class Scenario:
     """Scripted faults and expectations that run once the witness is open."""
     dynamic_votes: bool = False
     tie_fencing: bool = False
-    types: tuple = ()
-    """The declarations of resource types with which the cluster is created."""
     copies: bool = False
     constraints: bool = False
     layout: sites.Layout | None = None
@@ -243,7 +240,6 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
         parallel=draw_parallel_groups(seed) if seed >= PARALLEL_FROM else (),
         witness=witness,
         dynamic_votes=dynamic_votes,
-        types=built_in_declarations() if seed >= UNPROTECTED_FROM else (),
     )
 
 
@@ -280,14 +276,8 @@ def run_scenario(scenario: Scenario) -> RunResult:
         compaction_entries=scenario.compaction_entries,
         fencing=True,
         restarts=True,
-        types=scenario.types,
         upgrading=OUTAGES_FROM <= scenario.seed < UNPROTECTED_FROM and scenario.seed % 5 == 0,
         aged=scenario.seed >= AGED_FROM,
-        newest=scenario.tie_fencing
-        or scenario.copies
-        or scenario.constraints
-        or scenario.timing.adaptive
-        or scenario.layout is not None,
     ) as world:
         if SLOW_STARTS_FROM <= scenario.seed < UNPROTECTED_FROM:
             world.behaviour.start_ms = (200, 1_800)
@@ -355,7 +345,7 @@ class _ScenarioRunner:
             self._scenario.tie_story(world)
         if self._scenario.tie_fencing:
             choose_fencing(world, delay_s=1, limit_ms=60_000 * self._factor)
-        if (self._scenario.fence_devices or self._scenario.tie_fencing) and world.level >= 3:
+        if self._scenario.fence_devices or self._scenario.tie_fencing:
             # Most faults end before the default delay, and would never lead to a fence.
             assert (
                 world.do(SetClusterProperties(common={"FencingDelay": (5, 0, 0, 1)[self._scenario.seed % 4]})) is None
@@ -372,7 +362,7 @@ class _ScenarioRunner:
             self._change_profiles()
         if self._scenario.seed >= DISK_LEASES_FROM and self._scenario.log.startswith("disk-"):
             self._change_disk_leases()
-        if self._scenario.seed >= STALLS_FROM and world.level:
+        if self._scenario.seed >= STALLS_FROM:
             self._change_delays()
         for step in self._scenario.steps:
             world.run_for(max(0, begin_ms + step.at_ms - world.now_ms))

@@ -182,8 +182,6 @@ class StatusChecker:
 
     def check_history(self) -> None:
         """Compare the outages of every group that has kept its resources with the samples."""
-        if self._world.level < 2:
-            return  # Nodes do not report their outages, so the history gives only lower bounds.
         config, index = self._world.config, EventIndex(self.events)
         changed = {each.record.object for each in self.events if each.record.name.endswith(("deleted", "removed"))}
         changed |= {

@@ -73,7 +73,7 @@ def heal(world, group):
 
 @pytest.mark.parametrize("for_ms", [600, 5_000])
 def test_network_stall_restarts_nothing(for_ms):
-    with World(nodes=3, log="raft", newest=True) as world:
+    with World(nodes=3, log="raft") as world:
         group = running_on_n1(world)
         before = starts(world)
 
@@ -92,7 +92,7 @@ def test_network_stall_restarts_nothing(for_ms):
 
 @pytest.mark.parametrize("log", ["raft", "disk-leases", "disk-reservations"])
 def test_pause_of_all_machines_restarts_nothing(log):
-    with World(nodes=3, log=log, newest=True) as world:
+    with World(nodes=3, log=log) as world:
         group = running_on_n1(world)
         before = starts(world)
 
@@ -110,7 +110,7 @@ def test_pause_of_all_machines_restarts_nothing(log):
 
 
 def test_group_that_failed_over_is_terminated_on_its_former_owner():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world)
         cut_off_n1(world)
         assert suspended(world) == ["sql-app", "sql-disk"]
@@ -120,19 +120,15 @@ def test_group_that_failed_over_is_terminated_on_its_former_owner():
         assert "then terminated, because it was assigned to n" in history(world)[0].message
 
 
-def test_nothing_is_suspended_at_level_0_or_without_a_timeout():
-    with World(nodes=3, seed=0) as world:
-        running_on_n1(world)
-        cut_off_n1(world)
-        assert (world.config.level, suspended(world)) == (0, [])
-    with World(nodes=3, newest=True) as world:
+def test_nothing_is_suspended_without_a_timeout():
+    with World(nodes=3) as world:
         running_on_n1(world, SuspendTimeout=0)
         cut_off_n1(world)
         assert suspended(world) == []
 
 
 def test_suspension_ends_after_its_timeout():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         running_on_n1(world, SuspendTimeout=3)
         cut_off_n1(world, 3_000)
         assert suspended(world)
@@ -141,7 +137,7 @@ def test_suspension_ends_after_its_timeout():
 
 
 def test_only_the_group_with_a_delay_waits_for_its_owner():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world, FailoverDelay=5)
         other = world.make_group("web", {"app": []}, on="n1")
         world.run_until(lambda: world.online_on(other) == "n1")
@@ -155,7 +151,7 @@ def test_only_the_group_with_a_delay_waits_for_its_owner():
 
 def test_delay_ends_when_it_has_passed_or_by_a_move_and_does_not_follow_a_last_will():
     for ending, limit_ms in (("time", 7_000), ("move", 2_500), ("last will", 700)):
-        with World(nodes=3, newest=True) as world:
+        with World(nodes=3) as world:
             group = running_on_n1(world, FailoverDelay=5)
             began_ms = world.now_ms
             if ending == "last will":
@@ -171,7 +167,7 @@ def test_delay_ends_when_it_has_passed_or_by_a_move_and_does_not_follow_a_last_w
 
 
 def test_no_group_waits_for_a_quarantined_owner():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world, FailoverDelay=20)
         assert world.do(SetClusterProperties(common={"QuarantineThreshold": 1})) is None
 
@@ -194,7 +190,7 @@ def test_a_resource_without_dependents_that_cannot_resume_restarts_alone(monkeyp
         )
 
     monkeypatch.setattr(SimMonitor, "_resume", refuse)
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world, FailoverDelay=20)
         before = starts(world)
         cut_off_n1(world)
@@ -204,7 +200,7 @@ def test_a_resource_without_dependents_that_cannot_resume_restarts_alone(monkeyp
 
 
 def test_automatic_delay_is_the_duration_of_the_last_start():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         world.behaviour.start_ms = (1_500, 1_500)
         group = running_on_n1(world, FailoverDelay="auto")
         assert world.config.groups[group].start_ms == pytest.approx(3_000, abs=50)
@@ -214,7 +210,7 @@ def test_automatic_delay_is_the_duration_of_the_last_start():
 
 
 def test_node_is_not_fenced_while_all_its_groups_wait():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world, FailoverDelay=5)
         for update in admin.create_fence_device("pdu", world.node("n1").id, 100):
             assert world.do(update) is None
@@ -228,7 +224,7 @@ def test_node_is_not_fenced_while_all_its_groups_wait():
 
 @pytest.mark.parametrize("change", ["offline and online", "property", "moved out and back"])
 def test_change_during_a_suspension_restarts_the_group(change):
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world, FailoverDelay=20)
         other = world.make_group("web", {"app": []}, on="n1")
         assert world.do(SetGroupProperties(group=other, common={"FailoverDelay": 20})) is None
@@ -247,7 +243,7 @@ def test_change_during_a_suspension_restarts_the_group(change):
 
 
 def test_group_restarts_if_its_monitor_dies_during_the_suspension():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         group = running_on_n1(world, FailoverDelay=20)
         cut_off_n1(world)
         world.kill_monitor("n1")
@@ -271,7 +267,7 @@ def pause(world, *names):
 
 
 def test_a_paused_owner_reports_an_overlap_only_if_the_group_was_reassigned():
-    with World(nodes=3, log="raft", newest=True) as world:
+    with World(nodes=3, log="raft") as world:
         group = running_on_n1(world)
         pause(world, "n1", "n2", "n3")
         assert (heal(world, group), overlaps(world)) == ("n1", [])
@@ -299,7 +295,7 @@ def test_the_overlap_mutation_is_caught(name):
 
 
 def test_a_timely_release_is_no_overlap_even_if_the_service_learns_of_it_late():
-    with World(nodes=3, log="raft", newest=True) as world:
+    with World(nodes=3, log="raft") as world:
         group = running_on_n1(world)
         world.freeze("n1")
         world.run_for(3_000)
@@ -311,7 +307,7 @@ def test_a_timely_release_is_no_overlap_even_if_the_service_learns_of_it_late():
 
 
 def test_a_node_that_was_declared_down_under_a_lease_reports_an_overlap_however_fast_it_releases():
-    with World(nodes=3, log="raft", newest=True) as world:
+    with World(nodes=3, log="raft") as world:
         group = running_on_n1(world)
         tracker = OverlapTracker(world.node("n1").id)
         tracker.expect(world.config.groups[group], [""], 100, DECLARED_DOWN)
@@ -323,7 +319,7 @@ def test_a_node_that_was_declared_down_under_a_lease_reports_an_overlap_however_
 
 
 def test_a_dead_monitor_whose_resources_are_harmless_causes_no_self_fencing(monkeypatch):
-    with World(nodes=3, log="raft", newest=True) as world:
+    with World(nodes=3, log="raft") as world:
         running_on_n1(world)
         power = world.node("n1").power
         monkeypatch.setattr(world, "_start_monitor", lambda machine, name: None)

@@ -16,7 +16,7 @@ FASTER = SetClusterProperties(common={"TimingProfile": "fast"}, quicker=True)
 @pytest.mark.parametrize(
     ("nodes", "one_way_ms", "seed"),
     [(4, 52.0, 1), (3, 52.0, 3), (2, 40.0, 2), (3, 110.0, 4)],
-    ids=["witness", "level 0", "lease comes and goes", "no leader can be elected"],
+    ids=["witness", "majority", "lease comes and goes", "no leader can be elected"],
 )
 def test_a_profile_that_gives_no_lease_is_reverted(nodes: int, one_way_ms: float, seed: int) -> None:
     with World(nodes=nodes, seed=seed, log="raft") as world:
@@ -81,7 +81,7 @@ def stall_reports(world: World) -> list[str]:
 
 
 def test_auto_follows_a_network_that_degrades_slowly_in_one_direction() -> None:
-    with World(nodes=3, seed=1, log="raft", newest=True) as world:
+    with World(nodes=3, seed=1, log="raft") as world:
         group = adaptive(world)
         await_floor(world)
         before, leases = incarnations(world), []
@@ -99,7 +99,7 @@ def test_auto_follows_a_network_that_degrades_slowly_in_one_direction() -> None:
 
 
 def test_auto_recovers_from_a_round_trip_that_allows_neither_a_lease_nor_an_election() -> None:
-    with World(nodes=3, seed=2, log="raft", newest=True) as world:
+    with World(nodes=3, seed=2, log="raft") as world:
         group = adaptive(world)
         await_floor(world)
 
@@ -110,7 +110,7 @@ def test_auto_recovers_from_a_round_trip_that_allows_neither_a_lease_nor_an_elec
 
 
 def test_auto_learns_from_bursts_of_loss_but_not_from_a_crash_or_a_long_outage() -> None:
-    with World(nodes=3, seed=1, log="raft", newest=True) as world:
+    with World(nodes=3, seed=1, log="raft") as world:
         group = adaptive(world)
         await_floor(world)
         world.run_for(1_000)
@@ -138,7 +138,7 @@ def test_auto_learns_from_bursts_of_loss_but_not_from_a_crash_or_a_long_outage()
 
 
 def test_a_pause_is_reported_after_the_lease_was_lost() -> None:
-    with World(nodes=3, seed=1, newest=True) as world:
+    with World(nodes=3, seed=1) as world:
         adaptive(world)
         await_floor(world)
         for _ in range(2):
@@ -152,7 +152,7 @@ def test_a_pause_is_reported_after_the_lease_was_lost() -> None:
 
 
 def test_a_pause_immediately_after_the_first_admission_is_reported() -> None:
-    with World(nodes=3, seed=1, newest=True) as world:
+    with World(nodes=3, seed=1) as world:
         world.form()
         world.crash("n3")
         world.run_until(lambda: len(world.members()) == 2)
@@ -169,7 +169,7 @@ def test_a_pause_immediately_after_the_first_admission_is_reported() -> None:
 
 
 def test_the_witness_breaks_a_tie_immediately_after_a_change_of_the_lease() -> None:
-    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+    with World(nodes=2, seed=1, log="raft") as world:
         group = adaptive(world)
         world.choose_witness()
         world.command(SetClusterProperties(common={"MinimumLease": 700}))
@@ -181,7 +181,7 @@ def test_the_witness_breaks_a_tie_immediately_after_a_change_of_the_lease() -> N
 
 
 def test_many_processes_get_the_release_budget_of_lan_until_they_are_gone() -> None:
-    with World(nodes=3, seed=1, newest=True) as world:
+    with World(nodes=3, seed=1) as world:
         adaptive(world)
         await_floor(world)
         budgets_ms = []
@@ -206,7 +206,7 @@ def two_with_the_daemon(world: World) -> GroupId:
 @pytest.mark.parametrize(("crashed", "survivor"), [("n1", "n2"), ("n2", "n1")], ids=["owner", "standby"])
 @pytest.mark.parametrize("phase_ms", [0, 13, 27])
 def test_the_witness_daemon_decides_within_the_shortest_lease(crashed: str, survivor: str, phase_ms: int) -> None:
-    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+    with World(nodes=2, seed=1, log="raft") as world:
         group, node = two_with_the_daemon(world), world.node(survivor).id
         world.witness.round_trip_ms = 15
         world.run_for(phase_ms)
@@ -223,7 +223,7 @@ def test_the_witness_daemon_decides_within_the_shortest_lease(crashed: str, surv
     ("response_ms", "decision_ms", "wanted_ms"), [(15, 30, 200), (16, 0, 350), (1, 31, 350), (1, 900, 500)]
 )
 def test_a_slow_witness_daemon_rules_out_the_shortest_lease(response_ms: int, decision_ms: int, wanted_ms: int) -> None:
-    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+    with World(nodes=2, seed=1, log="raft") as world:
         two_with_the_daemon(world)
         for _ in range(2):
             world.post(world.node("n2"), WitnessChecked(problem="", response_ms=response_ms, decision_ms=decision_ms))
@@ -234,7 +234,7 @@ def test_a_slow_witness_daemon_rules_out_the_shortest_lease(response_ms: int, de
 
 @pytest.mark.parametrize("seed", [2, 5, 8])
 def test_a_change_of_the_lease_is_not_mistaken_for_a_tie(seed: int) -> None:
-    with World(nodes=2, seed=seed, log="raft", newest=True) as world:
+    with World(nodes=2, seed=seed, log="raft") as world:
         two_with_the_daemon(world)
         for minimum_ms in (6_000, 0):
             assert world.do(SetClusterProperties(common={"MinimumLease": minimum_ms}, quicker=True)) is None
@@ -245,7 +245,7 @@ def test_a_change_of_the_lease_is_not_mistaken_for_a_tie(seed: int) -> None:
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
 def test_a_hiccup_at_the_shortest_lease_with_the_daemon_moves_nothing_and_keeps_the_tie_breaker(node: str) -> None:
-    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+    with World(nodes=2, seed=1, log="raft") as world:
         group = two_with_the_daemon(world)
         before = incarnations(world)
 
@@ -261,7 +261,7 @@ def test_a_hiccup_at_the_shortest_lease_with_the_daemon_moves_nothing_and_keeps_
 
 @pytest.mark.parametrize(("profile", "pause_ms"), [("vm", 4_000), ("cloud", 27_000)])
 def test_a_profile_for_virtual_machines_tolerates_their_pauses(profile: str, pause_ms: int) -> None:
-    with World(nodes=3, seed=1, log="raft", newest=True, timing=PROFILES[profile]) as world:
+    with World(nodes=3, seed=1, log="raft", timing=PROFILES[profile]) as world:
         world.form(limit_ms=120_000)
         owner = f"n{world.leader}"
         group = world.make_group("web", {"a": []}, on=owner)

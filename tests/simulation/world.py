@@ -86,15 +86,15 @@ from clussvc.membership.peer_progress import PeerProgress
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.monitor_messages import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.witness import QueryWitness
+from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import InvariantChecker
-from tests.simulation.components import older_release
 from tests.simulation.components.ageing import Ageing
 from tests.simulation.components.health import HealthWatchers
 from tests.simulation.components.heartbeats import SimHeartbeats
@@ -168,21 +168,16 @@ class World:
         compaction_entries: int = 200,
         fencing: bool = False,
         restarts: bool = False,
-        newest: bool = False,
         networks: int = 1,
-        types: tuple = (),
         aged: bool = False,
         upgrading: bool = False,
     ) -> None:
-        self._types = types
         self._ageing = Ageing(seed) if aged else None
         self.random = random.Random(seed)
-        self.level = LEVEL_MAX if newest or types or seed % 3 else 0
-        """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
-        if upgrading:
-            self.level = min(self.level, older_release.PREVIOUS_LEVEL)
-        self.older = {node for node in range(1, nodes + 1) if self.level < LEVEL_MAX and seed // 3 >> node % 4 & 1}
-        """The nodes of such a cluster that have not been upgraded yet."""
+        self.level = LEVEL_MIN if upgrading else LEVEL_MAX
+        """The functional level. During a rolling upgrade it is that of the previous release."""
+        self.older = {node for node in range(1, nodes + 1) if upgrading and seed // 3 >> node % 4 & 1}
+        """The nodes that have not been upgraded yet. They run today's core, but announce the previous level."""
         self.short_heartbeats = seed % 2 == 1
         """Every second seed uses the short heartbeats of large clusters, whatever its size."""
         self.scheduler = Scheduler()
@@ -305,7 +300,7 @@ class World:
             group=GroupId("cluster-group"),
             quorum=self.quorum if self.quorum != Quorum() else None,
             level=self.level,
-            types=self._types,
+            types=built_in_declarations(),
         )
 
     @staticmethod
@@ -494,8 +489,6 @@ class World:
         if self._ageing is not None and restart_state is None:
             sent = self._ageing.heartbeats_sent(self.timing)
         machine.heartbeats = self._make_heartbeats(machine, sent)
-        if machine.id in self.older:
-            older_release.downgrade(machine, self.level)
         known = self.log.entries[-1][1] if self.log.entries else None
         members = frozenset(known.nodes if known is not None else ()) | {machine.id}
         try:
@@ -951,7 +944,7 @@ class World:
 
         return SimHeartbeats(
             sent=sent,
-            level=older_release.supported_level(self.level) if machine.id in self.older else LEVEL_MAX,
+            level=LEVEL_MIN if machine.id in self.older else LEVEL_MAX,
             short=self.short_heartbeats,
             node=machine.id,
             boot=boot,

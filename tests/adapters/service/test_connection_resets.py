@@ -17,7 +17,7 @@ IP = replace(resource("ip", "WEB"), type="IP Address", private=VALUES, state=Res
 
 
 def owned_by(node):
-    return replace(cluster(replace(group("WEB", node), epoch=node), replace(IP, possible_owners=(N1, N2))), level=2)
+    return cluster(replace(group("WEB", node), epoch=node), replace(IP, possible_owners=(N1, N2)))
 
 
 class Pair:

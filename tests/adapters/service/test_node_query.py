@@ -13,6 +13,7 @@ from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.service_log.lines import parse_log_lines, stamp
@@ -100,7 +101,7 @@ def test_validation_suspects_the_mtu_if_only_heartbeats_arrive(nodes, monkeypatc
     def time_out(*_):
         raise TimeoutError("timed out")
 
-    config = replace(nodes[0].config(), level=2)
+    config = replace(nodes[0].config(), level=LEVEL_MAX)
     monkeypatch.setattr(nodes[0], "config", lambda: config)
     monkeypatch.setattr(node_query, "query_member", time_out)
 

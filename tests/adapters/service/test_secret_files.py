@@ -5,12 +5,14 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import ConfigFile
 from clussvc.plugin.paths import remember_secret_files
 from clussvc.resources.sdk.secret_files import recorded_files
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.service.workers.sweeper import Sweeper
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 
 class Node:
@@ -33,7 +35,14 @@ class Node:
             key: Resource(id=key, name=key, type="t", group="g", private=values, state=ResourceState.ONLINE)
             for key, values in resources.items()
         }
-        config = Config(cluster="c", name="C", groups={"g": Group(id="g", name="G", owner=owner)}, resources=online)
+        config = Config(
+            cluster="c",
+            name="C",
+            level=LEVEL_MAX,
+            types=BUILT_IN_TYPES,
+            groups={"g": Group(id="g", name="G", owner=owner)},
+            resources=online,
+        )
         Sweeper(self.run, 1, lambda: config, lambda: is_member).sweep_secrets()
 
 

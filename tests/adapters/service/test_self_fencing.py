@@ -7,15 +7,17 @@ import pytest
 
 from clussvc.fencing import armed_record, machine
 from clussvc.model.config import Config, Node
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import CLOUD, LAN
 from clussvc.service.runtime import SystemClock
 from clussvc.service.self_fencing.manager import SelfFencing
 from clussvc.setup.leftovers import release
 from clussvc.setup.node_config import NodeConfig
 from tests.adapters.resources.conftest import wait_until
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = Node(id=1, name="N1", addresses=("192.0.2.1",), port=1, up=True, boot=1)
-OFF = Config(cluster="c", name="C", timing=LAN, nodes={1: NODE})
+OFF = Config(cluster="c", name="C", level=LEVEL_MAX, types=BUILT_IN_TYPES, timing=LAN, nodes={1: NODE})
 ON = replace(OFF, self_fencing="auto")
 SYSFS = "sys/class/watchdog/watchdog0"
 

@@ -5,9 +5,11 @@ from types import SimpleNamespace
 
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
 from clussvc.model.config import Group, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
 from tests.cli.fake_access import FakeAccess
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 
 def test_groups_that_cannot_be_suspended_are_named_with_the_reason():
@@ -16,7 +18,10 @@ def test_groups_that_cannot_be_suspended_are_named_with_the_reason():
     groups["zero"] = replace(groups["zero"], suspend_timeout_s=0)
     kinds = {"good": "Generic Application", "agent": "OCF Agent", "zero": "Generic Application"}
     resources = {name: Resource(id=name, name=name.upper(), group=name, type=kind) for name, kind in kinds.items()}
-    config, inspector = replace(base, groups=groups, resources=resources, level=2), TypeInspector()
+    config, inspector = (
+        replace(base, groups=groups, resources=resources, level=LEVEL_MAX, types=BUILT_IN_TYPES),
+        TypeInspector(),
+    )
     access = SimpleNamespace(config=lambda: config, node_id=lambda: next(iter(config.nodes)))
     try:
         answer = answer_suspension(access, inspector, {"groups": []})
@@ -31,6 +36,4 @@ def test_groups_that_cannot_be_suspended_are_named_with_the_reason():
         "zero is not suspended, because its SuspendTimeout is 0.",
     ]
     assert not list(suspension_findings(config, ["good"], {"A": answers["A"]}))
-    (old,) = suspension_findings(replace(config, level=1), [], answers)
-    assert "functional level" in old.sentence
     assert (summaries[0], summaries[1][:3]) == ("yes.", "no.")

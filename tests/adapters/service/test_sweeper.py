@@ -6,10 +6,12 @@ import uuid
 
 from clussvc.groups.preparations import resource_digest
 from clussvc.model.config import Config, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.resources.types.application.preparation import PreparationRecords
 from clussvc.service.workers.sweeper import DELETED_KEPT, Sweeper
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 LIVE = str(uuid.UUID(int=1))
 GONE = str(uuid.UUID(int=2))
@@ -17,7 +19,11 @@ GONE = str(uuid.UUID(int=2))
 
 def config_with(*keys):
     return Config(
-        cluster="c", name="C", resources={key: Resource(id=key, name=key, type="t", group="g") for key in keys}
+        cluster="c",
+        name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
+        resources={key: Resource(id=key, name=key, type="t", group="g") for key in keys},
     )
 
 

@@ -3,7 +3,6 @@ given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
     SQL: {owner: NODE2, failback: true, homecoming: true, preferred: [NODE1, NODE2], resources: {APP: }}
-level: 2
 event: [NODE2 returns, it is decided]
 plan:
   - move SQL NODE2 -> NODE1 (failback)

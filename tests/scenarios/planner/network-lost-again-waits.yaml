@@ -1,5 +1,4 @@
 why: Networks that flap on all nodes are limited by a separate failover threshold.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

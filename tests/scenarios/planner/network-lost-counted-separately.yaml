@@ -1,5 +1,4 @@
 why: A network failure does not count as a failure of the group, which may still fail over immediately.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

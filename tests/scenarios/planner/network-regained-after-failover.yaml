@@ -1,5 +1,4 @@
 why: The repair of a network also triggers failback if the address failed before the outage was reported.
-level: 3
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

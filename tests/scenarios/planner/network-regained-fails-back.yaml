@@ -1,5 +1,4 @@
 why: A group that left its preferred owner for a network failure fails back after the repair.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

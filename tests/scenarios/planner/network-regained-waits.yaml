@@ -1,5 +1,4 @@
 why: A network that has just failed gets the group back only after FailbackDelay.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -7,5 +7,5 @@ event: [SQL is brought online on NODE2, SQL is released]
 plan:
   - assign SQL to NODE2
 because:
-  - an administrator brings it online on NODE2
+  - an administrator started it on NODE2
 then: {SQL: NODE2}

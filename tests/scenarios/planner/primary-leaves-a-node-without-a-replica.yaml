@@ -1,5 +1,4 @@
 why: A Leadership that should come online on a node without a replica moves immediately instead of waiting to fail.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,6 +1,5 @@
 why: >
   A negative or missing promotion score means that the data is stale. The group waits rather than promote that replica.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,5 +1,4 @@
 why: A script's promotion score only ranks the replicas, so a script may return its lag as a negative number.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

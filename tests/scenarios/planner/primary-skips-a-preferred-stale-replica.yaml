@@ -1,7 +1,6 @@
 why: >
   A preferred owner whose replica is not a candidate gets the group by neither failover nor failback. A score of 0 is
   enough.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,5 +1,4 @@
 why: Scores only decide which replica is promoted. A running primary is not moved when its agent deletes its score.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

@@ -1,5 +1,4 @@
 why: The possible owners of a Leadership are those of its replicas, even while everything is offline.
-level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

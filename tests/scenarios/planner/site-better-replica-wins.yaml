@@ -5,7 +5,6 @@ given:
   groups:
     DB: {parallel: 0, at: [N1, N2, S1, S2], resources: {COPY: }}
     MAIN: {owner: N2, resources: {LEAD: {promotes: COPY, scores: {N1: 4, S1: 5, S2: 3}}}}
-level: 2
 event: [N2 dies]
 plan:
   - assign MAIN to S1

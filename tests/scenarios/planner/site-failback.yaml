@@ -7,7 +7,6 @@ given:
     A: {owner: N1, failback: true}
     B: {owner: N2, failback: true}
     C: {owner: N1}
-level: 2
 event: [S1 returns, S2 returns]
 plan:
   - move A N1 -> S1 (failback)

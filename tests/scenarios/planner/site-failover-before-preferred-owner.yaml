@@ -4,7 +4,6 @@ given:
   sites: {North: [N1, N2], South: [S1, S2]}
   groups:
     SQL: {owner: N1, preferred: [N1, S1], resources: {APP: }}
-level: 2
 event: [N1 dies]
 plan:
   - assign SQL to N2

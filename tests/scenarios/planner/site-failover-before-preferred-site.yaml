@@ -5,7 +5,6 @@ given:
   preferred_site: South
   groups:
     SQL: {owner: N1, resources: {APP: }}
-level: 2
 event: [N1 dies]
 plan:
   - assign SQL to N2

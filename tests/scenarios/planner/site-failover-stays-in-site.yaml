@@ -7,7 +7,6 @@ given:
     G2: {owner: S1}
     G3: {owner: S1}
     G4: {owner: S1}
-level: 2
 event: [S1 dies]
 plan:
   - assign G1 to S2

@@ -8,7 +8,6 @@ given:
     B: {}
     C: {site: north}
     D: {preferred: [N2]}
-level: 2
 plan:
   - assign A to S1
   - assign B to S2

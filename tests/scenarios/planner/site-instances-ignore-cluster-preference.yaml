@@ -5,7 +5,6 @@ given:
   preferred_site: South
   groups:
     WEB: {parallel: 3, at: [S1, null, null], resources: {APP: }}
-level: 2
 plan:
   - assign WEB#2 to N1
   - assign WEB#3 to N2

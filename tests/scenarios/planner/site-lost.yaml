@@ -5,7 +5,6 @@ given:
   groups:
     A: {owner: S1}
     B: {owner: S2}
-level: 2
 event: [S1 dies, S2 dies]
 plan:
   - assign A to N2

@@ -5,7 +5,6 @@ given:
   preferred_site: South
   groups:
     A: {owner: N1, failback: true, manual: true}
-level: 2
 event: [S1 returns]
 plan: []
 because: []

@@ -4,7 +4,6 @@ given:
   sites: {North: [N1, N2], South: [S1, S2]}
   groups:
     SQL: {owner: S1, manual: true, resources: {APP: }}
-level: 2
 event: [S1 dies]
 plan:
   - assign SQL to S2

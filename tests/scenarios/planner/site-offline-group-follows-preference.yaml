@@ -5,7 +5,6 @@ given:
   groups:
     A: {owner: N1, wanted: false, manual: true, resources: {X: {wanted: false, state: Offline}}}
     B: {owner: N1, resources: {APP: }}
-level: 2
 event: [A prefers site South, B prefers site South, A is released]
 plan:
   - assign A to S2

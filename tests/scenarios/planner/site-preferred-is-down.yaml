@@ -5,7 +5,6 @@ given:
   preferred_site: South
   groups:
     A: {}
-level: 2
 plan:
   - assign A to N1
 because:

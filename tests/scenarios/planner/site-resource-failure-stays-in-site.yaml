@@ -4,7 +4,6 @@ given:
   sites: {North: [N1, N2], South: [S1, S2]}
   groups:
     SQL: {owner: N2, resources: {APP: }}
-level: 2
 event: [APP fails]
 plan:
   - move SQL N2 -> N1 (a resource failed)

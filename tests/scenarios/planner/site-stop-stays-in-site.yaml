@@ -5,7 +5,6 @@ given:
   groups:
     G1: {owner: S1}
     G2: {owner: S1}
-level: 2
 event: [S1 is being stopped, everything settles]
 plan: []
 because: []

@@ -10,5 +10,5 @@ plan:
   - assign WEB to NODE3
 because:
   - NODE1 is being stopped; NODE2 is the next preferred owner that can take it
-  - NODE1 is being stopped; NODE3 is one of the other nodes that can take it
+  - NODE1 is being stopped; NODE3 is the least loaded node that can take it
 then: {SQL: NODE2, WEB: NODE3}

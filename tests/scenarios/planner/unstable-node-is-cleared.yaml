@@ -3,7 +3,6 @@ given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
     SQL: {owner: NODE1, preferred: [NODE1, NODE2, NODE3], failback: true}
-level: 4
 event: [NODE2 stalls 3 times every 1 h, NODE1 dies, everything settles, NODE2 is cleared]
 plan:
   - move SQL NODE3 -> NODE2 (failback)

@@ -3,7 +3,6 @@ given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
     SQL: {owner: NODE1, preferred: [NODE1, NODE2, NODE3]}
-level: 4
 event: [NODE2 stalls 5 times every 48 h, NODE1 dies]
 plan:
   - assign SQL to NODE2

@@ -30,7 +30,7 @@ class FarmWorld(World):
     """A world whose services keep a permit, as ``clussvc.service.workers.permits`` does."""
 
     def __init__(self, timing=PROFILES["vm"], **options):
-        super().__init__(newest=True, timing=timing, **options)
+        super().__init__(timing=timing, **options)
         self.cleans_evicted = False
         self.permits = dict.fromkeys(self.nodes, permits.Permit())
         self.starts = Counter()

@@ -48,7 +48,7 @@ def run_case(case: Case, *, quiet_ms: int = QUIET_MS) -> Outcome:
     """Run a case. The cluster must stay unchanged for ``quiet_ms`` at the end."""
     timing = auto_timing(AUTO_START_MS) if case.profile == "auto" else PROFILES[case.profile]
     log = case.quorum if case.quorum.startswith("disk-") else "raft"
-    with World(nodes=case.nodes, seed=case.seed, timing=timing, log=log, newest=True, fencing=True) as world:
+    with World(nodes=case.nodes, seed=case.seed, timing=timing, log=log, fencing=True) as world:
         try:
             return Outcome(case, outage_ms=_Trial(world, case).run(quiet_ms))
         except AssertionError as error:

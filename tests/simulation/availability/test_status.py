@@ -22,7 +22,7 @@ NAMES = ("n1", "n2", "n3")
 
 @pytest.fixture
 def world():
-    with World(nodes=3, seed=1, timing=LAN, log="raft", newest=True) as world:
+    with World(nodes=3, seed=1, timing=LAN, log="raft") as world:
         world.form()
         group = world.make_group("WEB", {"app": []}, on="n2")
         world.run_until(lambda: world.online_on(group))
@@ -171,7 +171,7 @@ def test_an_ordinary_election_leaves_the_state_of_other_groups_known(world):
 
 
 def test_a_fault_and_its_end_are_recorded_once_although_the_coordinator_changes():
-    with World(nodes=5, seed=1, timing=LAN, log="raft", newest=True) as world:
+    with World(nodes=5, seed=1, timing=LAN, log="raft") as world:
         world.form()
         one, other, *_ = sorted(world.nodes.keys() - {world.leader})
         endure(world, cut=[(one, other)])
@@ -189,7 +189,7 @@ def test_a_fault_and_its_end_are_recorded_once_although_the_coordinator_changes(
     ("fault", "repair"), [("crash", "start"), ("crash_service", ""), ("stop_service", "start"), ("suspend", "resume")]
 )
 def test_a_node_that_leaves_and_returns_has_no_link_fault(timing, fault, repair):
-    with World(nodes=3, seed=1, timing=timing, log="raft", newest=True) as world:
+    with World(nodes=3, seed=1, timing=timing, log="raft") as world:
         world.form()
         for action in filter(None, (fault, repair)):
             getattr(world, action)("n2")
@@ -202,7 +202,7 @@ def test_a_node_that_leaves_and_returns_has_no_link_fault(timing, fault, repair)
 
 
 def test_a_node_that_suppresses_its_heartbeats_blames_no_link():
-    with World(nodes=4, seed=1, timing=LAN, log="raft", newest=True) as world:
+    with World(nodes=4, seed=1, timing=LAN, log="raft") as world:
         world.form()
         world.choose_witness()
         machine = world.nodes[max(world.nodes.keys() - {world.leader})]

@@ -136,7 +136,7 @@ def test_the_coordinator_passes_over_a_successor_with_a_slow_disk():
         assert world.leader == 4
 
 
-def test_elections_back_off_for_a_slow_voter_of_an_older_release():
+def test_elections_back_off_for_a_slow_voter_whose_disk_is_not_measured():
     unmeasured = broken_by((SyncTimes, "measured", lambda *_: False), (SyncTimes, "refresh", lambda _: None))
     with unmeasured(), cluster() as (world, group):
         set_disks(world, ALL, sync_ms=400)
@@ -237,7 +237,10 @@ MUTATIONS = {
         (SyncTimes, "allowance_s", lambda *_: 0.0),
         partial(test_suddenly_slow_disks_delay_a_failover_by_a_few_syncs, 3, "auto", ALL, 400, "n1"),
     ),
-    "no back-off": ((elections, "BACKOFF_S_MAX", 0.0), test_elections_back_off_for_a_slow_voter_of_an_older_release),
+    "no back-off": (
+        (elections, "BACKOFF_S_MAX", 0.0),
+        test_elections_back_off_for_a_slow_voter_whose_disk_is_not_measured,
+    ),
     "a slow successor is as good as any": (
         (links, "find_handover", lambda *arguments: find_handover(*arguments[:-1], doubtful=set())),
         test_the_coordinator_passes_over_a_successor_with_a_slow_disk,

@@ -13,12 +13,11 @@ from tests.simulation.world import FenceAgent, World
 
 N1 = NodeId(1)
 BROKEN = FenceAgent(works=False, takes_ms=3_000)
-at_any_level = pytest.mark.parametrize("seed", [1, 3], ids=["newest level", "level 0"])
 
 
-def cluster(*agents: FenceAgent, seed: int = 1, required: bool = False) -> tuple[World, GroupId]:
+def cluster(*agents: FenceAgent, required: bool = False) -> tuple[World, GroupId]:
     """Return three nodes, and a group on n1. The devices of n1 are named d0, d1 and so on."""
-    world = World(nodes=3, seed=seed)
+    world = World(nodes=3, seed=1)
     world.form()
     add_fence_devices(world, *((f"d{number}", agent) for number, agent in enumerate(agents)), required=required)
     group = sql(world)
@@ -32,14 +31,13 @@ def problems(world: World, on: str = "n2") -> list[str]:
     return [each.code for each in fencing_problems(Snapshot(config=machine.config, view=view, now_ms=0))]
 
 
-@at_any_level
 @pytest.mark.parametrize("required", [False, True])
-def test_a_short_gap_fences_nothing(seed: int, required: bool) -> None:
-    world, group = cluster(FenceAgent(), seed=seed, required=required)
+def test_a_short_gap_fences_nothing(required: bool) -> None:
+    world, group = cluster(FenceAgent(), required=required)
     world.partition({"n1"}, {"n2", "n3"})
     world.run_for(4_500)
     assert required == (world.online_on(group) is None)
-    assert (["fencing-pending"] if required or world.level else []) == problems(world)
+    assert (["fencing-pending"]) == problems(world)
     world.heal()
     world.run_for(3_000)
 
@@ -58,9 +56,8 @@ def test_the_last_node_to_return_from_an_outage_of_all_links_is_not_fenced() -> 
     world.run_until(lambda: world.node("n1").power == 1, limit_ms=3_000)
 
 
-@at_any_level
-def test_the_fallback_is_used_once_after_the_node_was_declared_down(seed: int) -> None:
-    world, _ = cluster(BROKEN, FenceAgent(), seed=seed)
+def test_the_fallback_is_used_once_after_the_node_was_declared_down() -> None:
+    world, _ = cluster(BROKEN, FenceAgent())
     world.partition({"n1"}, {"n2", "n3"})
     world.run_for(20_000)
 
@@ -90,10 +87,9 @@ def test_a_failed_fence_is_shown_and_outlasts_every_service_process() -> None:
     world.run_until(lambda: not problems(world), limit_ms=1_000)
 
 
-@at_any_level
 @pytest.mark.parametrize("how", ["confirmed", "fenced by hand", "device deleted", "heard"])
-def test_what_ends_a_pending_fence(seed: int, how: str) -> None:
-    world, _ = cluster(FenceAgent(), seed=seed)
+def test_what_ends_a_pending_fence(how: str) -> None:
+    world, _ = cluster(FenceAgent())
     world.partition({"n1"}, {"n2", "n3"})
     world.run_for(2_500)
     updates = {
@@ -137,9 +133,8 @@ def rejoin_with(world: World, agent: FenceAgent) -> None:
     world.run_until(lambda: len(world.members()) == 3)
 
 
-@at_any_level
-def test_nothing_starts_or_resumes_before_the_node_is_unfenced(seed: int) -> None:
-    world, group = cluster(FenceAgent(), seed=seed)
+def test_nothing_starts_or_resumes_before_the_node_is_unfenced() -> None:
+    world, group = cluster(FenceAgent())
     rejoin_with(world, FenceAgent(unfence_ms=3_000))
     world.run_for(2_000)
     assert not world.node("n1").all_running()

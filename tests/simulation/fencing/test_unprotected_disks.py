@@ -13,7 +13,6 @@ from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.problems import Health
 from clussvc.model.resources.data.disk_protection import PROTECTED, PROTECTION_KEY
 from clussvc.model.states import MoveCause
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.components.administrator import create_disk_group, create_fence_device
 from tests.simulation.test_invariants import sql
 from tests.simulation.world import FenceAgent, World
@@ -25,7 +24,7 @@ DATA, DISK, SQL = GroupId("g-data"), ResourceId("data-disk"), GroupId("g-sql")
 @pytest.fixture
 def world() -> Iterator[World]:
     """Three nodes without fence devices. n1 has a group with a disk, and one without."""
-    with World(nodes=3, seed=1, types=built_in_declarations()) as world:
+    with World(nodes=3, seed=1) as world:
         world.form()
         for update in create_disk_group("data", N1):
             assert world.do(update) is None

@@ -12,7 +12,7 @@ from tests.simulation.world import World
 @pytest.fixture
 def world():
     """``app`` on n2 depends on ``db`` on n1."""
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         world.form()
         ConstraintChecker(world)
         create_group(world, "db", {}, on="n1")

@@ -51,7 +51,7 @@ def settle_on(world, group, nodes):
 
 
 def run_scenario(*, by_owners, seed=1):
-    with World(nodes=3, seed=seed, newest=True) as world:
+    with World(nodes=3, seed=seed) as world:
         group = make_group(world, by_owners=by_owners)
         settle_on(world, group, {"n1"})
         assert world.do(MoveGroup(group=group, to=world.node("n2").id, cause=MoveCause.ADMIN, because="test")) is None

@@ -25,7 +25,7 @@ WEB = GroupId("g-web")
 @contextmanager
 def cluster(nodes=3, *, owner="n1", log="raft", seed=1, **properties) -> Iterator[World]:
     """Yield a cluster at its shortest lease, with the group WEB. The leader is n1, and two nodes have a witness."""
-    with World(nodes=nodes, seed=seed, log=log, newest=True, timing=auto_timing(AUTO_START_MS)) as world:
+    with World(nodes=nodes, seed=seed, log=log, timing=auto_timing(AUTO_START_MS)) as world:
         world.form()
         if nodes == 2:
             world.choose_witness()

@@ -154,7 +154,7 @@ def recorded_story(layout, seed):
             commands.append(command)
         change(monitor, command)
 
-    with pytest.MonkeyPatch.context() as patch, World(nodes=3, seed=seed, newest=True) as world:
+    with pytest.MonkeyPatch.context() as patch, World(nodes=3, seed=seed) as world:
         patch.setattr(SimMonitor, "_change", recording)
         world.form()
         yield Story(world, layout, commands)

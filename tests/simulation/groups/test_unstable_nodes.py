@@ -35,7 +35,7 @@ NAMES = ("n1", "n2", "n3")
 @contextmanager
 def cluster(nodes=3, timing=LAN, **properties):
     """Yield a cluster and its group WEB, which runs on n1."""
-    with World(nodes=nodes, seed=1, timing=timing, log="raft", newest=True) as world:
+    with World(nodes=nodes, seed=1, timing=timing, log="raft") as world:
         world.form()
         group = world.make_group("WEB", {"app": []}, on="n1")
         assert world.do(SetGroupProperties(group=group, common={"FailoverDelay": 0, **properties})) is None

@@ -14,7 +14,6 @@ from clussvc.groups.planning import coordinator
 from clussvc.membership import fencing
 from clussvc.model.ids import GroupId
 from clussvc.quorum import fence_tie_breaker
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import Violation
 from tests.simulation.components.administrator import create_disk_group, create_fence_device
 from tests.simulation.faults.steps import SCRIPTED_KINDS
@@ -97,7 +96,6 @@ def _mutation(
     script: Callable[[World], None],
     change: tuple[object, str, object],
     nodes: int = 3,
-    types: tuple = (),
 ) -> Mutation:
     SCRIPTED_KINDS[name] = lambda injector, _step: script(injector.world)
     draw = repeated(name, every_ms=1_000_000, for_ms=(1, 2), log="raft", nodes=nodes)
@@ -107,7 +105,7 @@ def _mutation(
         description=description,
         caught_as=frozenset({"patience", "fencing", "unprotected disk"}),
         broken=broken_by(change),
-        scenario=lambda seed: replace(draw(seed), tie_fencing=nodes == 2, types=types),
+        scenario=lambda seed: replace(draw(seed), tie_fencing=nodes == 2),
         seeds_max=5,
     )
 
@@ -137,7 +135,6 @@ FENCING_MUTATIONS: tuple[Mutation, ...] = (
         "A group with an unprotected disk fails over although its silent owner was not fenced.",
         _unprotected_disk,
         (coordinator, "with_doubt", lambda _config, _table, down, _now_ms: down),
-        types=built_in_declarations(),
     ),
     _mutation(
         "deaf node fences first",

@@ -23,8 +23,7 @@ def _mutation(name, description, change, caught_as, kinds):
         description=description,
         caught_as=frozenset({caught_as}),
         broken=broken_by(change),
-        # Every third seed runs at functional level 0, which has no outage reports.
-        scenario=lambda seed: draw(3 * seed + 1),
+        scenario=draw,
         seeds_max=40,
     )
 

@@ -8,11 +8,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.core import resources
 from clussvc.global_update.apply import ownership
 from clussvc.groups.owner import suspension
 from clussvc.groups.owner.suspension import resume_obstacle
-from clussvc.groups.owner.suspension_queue import SuspensionQueue
 from clussvc.resource_manager.monitor_session import MonitorSession
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults.targeted_plans import focused
@@ -45,7 +43,7 @@ def _thawed_when_the_monitor_dies(monitor, *, leaving):
     _kill(monitor, leaving=leaving)
 
 
-def _mutation(name, description, *changes, caught_as=("stale resume",), kinds=None, level_0=False):
+def _mutation(name, description, *changes, caught_as=("stale resume",), kinds=None):
     draw = focused(kinds or {"isolation": 1.0}, rate_per_s=0.6, for_ms=(1_000, 2_000))
     return Mutation(
         name=name,
@@ -53,8 +51,7 @@ def _mutation(name, description, *changes, caught_as=("stale resume",), kinds=No
         description=description,
         caught_as=frozenset(caught_as),
         broken=broken_by(*changes),
-        # Every third seed runs at functional level 0.
-        scenario=lambda seed: draw(3 * seed + (not level_0)),
+        scenario=draw,
         seeds_max=40,
     )
 
@@ -76,13 +73,6 @@ SUSPENSION_MUTATIONS = (
         "tenure survives a failover",
         "An assignment to another node does not change the tenure number.",
         (ownership, "with_new_tenure", lambda config, group: config),
-    ),
-    _mutation(
-        "suspended among older releases",
-        "Groups are suspended at functional level 0, where the log records no tenures.",
-        *((module, "SUSPENSION_LEVEL", 0) for module in (suspension, resources)),
-        (SuspensionQueue, "extend", lambda queue, ended: None),
-        level_0=True,
     ),
     _mutation(
         "dead monitor counts as harmless",

@@ -15,7 +15,6 @@ from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, enc
 from clussvc.model.settings import LAN
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.replication.rules.takeover import delay_key
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import Violation
 from tests.simulation.mutations.base import Mutation, broken_by
 from tests.simulation.run import Scenario
@@ -128,7 +127,6 @@ def _scenario(seed: int) -> Scenario:
         nodes=3,
         log="ordered",
         timing=LAN,
-        types=built_in_declarations(),
         compaction_entries=1_000,
         steps=(),
         groups=(),

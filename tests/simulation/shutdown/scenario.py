@@ -146,8 +146,7 @@ class Scenario:
     def run(self):
         """Run the scenario, and raise an AssertionError if a check fails."""
         options = {"nodes": len(self._nodes), "seed": self._seed, "log": self._kind.log, "stop_ms": self._stop_ms}
-        with ShutdownWorld(timing=self._timing, **options) as world:
-            world.level = 4 if "level 4" in self._options else world.level
+        with ShutdownWorld(timing=self._timing, upgrading="level 4" in self._options, **options) as world:
             self._set_up(world)
             try:
                 self._stop(world)

@@ -57,7 +57,7 @@ def test_a_one_way_cut_goes_to_the_half_that_hears_the_witness(
 
 @pytest.mark.parametrize("seed", range(1, 9))
 def test_a_deaf_idle_node_loses_although_it_reaches_the_witness_on_another_network(seed: int) -> None:
-    with World(nodes=2, seed=seed, log="raft", newest=True) as world:
+    with World(nodes=2, seed=seed, log="raft") as world:
         world.form()
         world.choose_witness()
         group = world.make_group("web", {"app": []}, on="n1")

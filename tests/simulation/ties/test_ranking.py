@@ -13,7 +13,7 @@ from tests.simulation.world import World
 
 
 def formed(tie_breaker: str, *, nodes: int = 2, seed: int = 1) -> World:
-    world = World(nodes=nodes, seed=seed, log="disk-leases" if tie_breaker == "disk" else "raft", newest=True)
+    world = World(nodes=nodes, seed=seed, log="disk-leases" if tie_breaker == "disk" else "raft")
     world.form()
     if tie_breaker == "witness":
         world.choose_witness()

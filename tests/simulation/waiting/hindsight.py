@@ -88,7 +88,7 @@ def check_trace(seed, faults=8):
     """Run one trace. Raises BoundExceeded."""
     rng = random.Random(f"hindsight {seed}")
     nodes, timing = rng.choice([2, 3, 3, 5]), rng.choice([LAN, auto_timing(500)])
-    with World(nodes=nodes, seed=seed, timing=timing, log="raft", newest=True) as world:
+    with World(nodes=nodes, seed=seed, timing=timing, log="raft") as world:
         world.form()
         if nodes == 2:
             world.choose_witness()

@@ -45,7 +45,7 @@ def test_outages_stay_within_the_bound(seed):
 
 
 def test_outages_stay_within_the_bound_near_each_threshold():
-    with World(nodes=3, newest=True) as world:
+    with World(nodes=3) as world:
         world.form()
         add_fence_devices(world)
         starts_ms = {start_group(world, f"g{ms}", ms // 2, ms // 2): ms for ms in (100, 4_000, 12_000)}

@@ -4,6 +4,7 @@ import pytest
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.prediction import Loss, expected_outages
+from clussvc.global_update.apply import groups as group_rules
 from clussvc.global_update.updates import (
     AdoptDefaults,
     ConfirmNodeDown,
@@ -13,9 +14,10 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetLevel,
 )
+from clussvc.model.config import Group
 from clussvc.model.resources.starts import NOT_SUSPENDABLE
 from clussvc.model.settings import auto_timing
-from clussvc.resources.types.catalogue import built_in_declarations
+from tests.simulation.mutations.base import broken_by
 from tests.simulation.test_node_health import move
 from tests.simulation.test_suspension import pause
 from tests.simulation.waiting.hindsight import Fault, add_fence_devices, outages_ms, start_group
@@ -26,7 +28,7 @@ CRASH, PAUSE = Fault("crash", "n1"), Fault("pause", "n1", 3_000)
 
 @pytest.fixture
 def world():
-    with World(nodes=3, newest=True) as formed:
+    with World(nodes=3) as formed:
         formed.form()
         yield formed
 
@@ -37,6 +39,12 @@ def configure(world, group, **common):
 
 def predicted(world, group):
     return expected_outages(world.config, [world.config.groups[group]], 0)[group]
+
+
+def start_group_with_former_delay(world, name, start_ms):
+    """Start a group as a conversion leaves it: its FailoverDelay is 0, although nobody has set that."""
+    with broken_by((group_rules, "Group", lambda **fields: Group(**{**fields, "failover_delay_s": 0})))():
+        return start_group(world, name, start_ms)
 
 
 def problem_of(world, name):
@@ -128,7 +136,7 @@ def test_dependent_groups_ride_through_a_pause_together(world, kind, starts_ms):
 
 @pytest.mark.parametrize("setting", ["FencingRequired", "FencingTieBreaker"])
 def test_fencing_is_measured_and_predicted(setting):
-    with World(nodes=3 if setting == "FencingRequired" else 2, log="raft", newest=True) as world:
+    with World(nodes=3 if setting == "FencingRequired" else 2, log="raft") as world:
         world.form()
         add_fence_devices(world)
         world.agents |= {f"pdu-n{number}": FenceAgent(takes_ms=2_000) for number in (1, 2, 3)}
@@ -146,17 +154,16 @@ def test_fencing_is_measured_and_predicted(setting):
 @pytest.mark.parametrize("log", ["raft", "disk-leases", "disk-reservations"])
 @pytest.mark.parametrize("owner", ["n1", "n2"])
 def test_the_prediction_holds_with_each_quorum(log, owner):
-    with World(nodes=3, log=log, newest=True) as world:
+    with World(nodes=3, log=log) as world:
         world.form()
         groups = start_group(world, "light", 50, on=owner), start_group(world, "slow", 2_000, 2_000, on=owner)
         assert_predicts_the_crash(world, *groups)
 
 
 def test_an_upgraded_cluster_waits_from_level_5_on_and_knows_the_starts_from_before():
-    with World(nodes=3, seed=0) as world:
+    with World(nodes=3, upgrading=True) as world:
         world.form()
-        group, hurried = start_group(world, "slow", 5_000), start_group(world, "hurried", 5_000)
-        assert world.do(SetLevel(level=4, types=built_in_declarations())) is None
+        group, hurried = start_group_with_former_delay(world, "slow", 5_000), start_group(world, "hurried", 5_000)
         configure(world, hurried, FailoverDelay=0)
         world.run_for(1_000)
         assert predicted(world, group).wait_ms == 0
@@ -169,10 +176,9 @@ def test_an_upgraded_cluster_waits_from_level_5_on_and_knows_the_starts_from_bef
 
 @pytest.mark.parametrize("adopts", [False, True])
 def test_a_pause_lengthens_the_lease_for_a_slow_group_until_it_gets_the_measured_wait(adopts):
-    with World(nodes=3, timing=auto_timing(500), newest=True, upgrading=True) as world:
+    with World(nodes=3, timing=auto_timing(500), upgrading=True) as world:
         world.form()
-        group = start_group(world, "slow", 3_000)
-        assert world.do(SetLevel(level=4, types=built_in_declarations())) is None
+        group = start_group_with_former_delay(world, "slow", 3_000)
         if adopts:
             assert world.do(AdoptDefaults()) is None
         world.run_for(1_000)

@@ -65,7 +65,6 @@ from clussvc.global_update.updates import (
     ReportInterfaces,
     ReportStates,
     SetClusterProperties,
-    SetLevel,
     SetNetworkProperties,
     SetNodeAddresses,
     SetResourceProperties,
@@ -81,6 +80,7 @@ from clussvc.membership.peer_addresses import Endpoint
 from clussvc.membership.regroup import RESTART_GRACE_MS
 from clussvc.model.config import PING_TARGETS, Config, Interface, Node
 from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
     BringOnline,
     CrashCleanupFinished,
@@ -94,12 +94,14 @@ from clussvc.model.monitor_messages import (
     OpenResource,
     PropertyChanged,
     ResourceReported,
+    TakeOffline,
     TerminateEverything,
     TerminateResource,
 )
 from clussvc.model.reports import bad_argument
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
+from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
@@ -134,6 +136,8 @@ class NodeHarness:
             admin_port=0,
             utc_offset_min=0,
             group=GROUP,
+            level=LEVEL_MAX,
+            types=built_in_declarations(),
         )
         config = apply(None, self.proposal(found)).config
         others = {
@@ -383,7 +387,6 @@ def test_an_online_resource_is_notified_of_changed_properties(bench: NodeHarness
     assert isinstance(told, OpenResource)
     assert "/tmp" == told.spec.private["CurrentDirectory"]
 
-    bench.commit(SetLevel(level=1))
     (told,) = commands(bench.commit(SetResourceProperties(resource=APP, common={"MaintenanceMode": 1})))
     assert isinstance(told, OpenResource)
     assert told.spec.maintenance
@@ -391,8 +394,6 @@ def test_an_online_resource_is_notified_of_changed_properties(bench: NodeHarness
 
 def test_the_monitor_is_told_which_properties_are_marked_secret(bench: NodeHarness) -> None:
     bench.member()
-    bench.commit(SetLevel(level=1))
-    bench.commit(SetLevel(level=2))
     marks = {"SecretProperties": ("CurrentDirectory",)}
     bench.commit(SetResourceProperties(resource=APP, private={"CurrentDirectory": "/srv"}, common=marks))
 
@@ -1039,7 +1040,7 @@ def epoch_of(bench: NodeHarness) -> int:
 def test_the_monitor_of_a_deleted_resource_stops_once_the_resource_is_offline(bench: NodeHarness) -> None:
     online_in_its_own_monitor(bench)
     actions = bench.commit(DeleteResource(resource=OWN))
-    assert [type(c) for c in commands(actions)] == [TerminateResource]
+    assert [type(c) for c in commands(actions)] == [TakeOffline]
     assert StopMonitor(monitor=OWN) not in actions
     gone = ResourceReported(resource=OWN, epoch=epoch_of(bench), state=ResourceState.OFFLINE)
     bench.monitor(gone, name=OWN)
@@ -1164,6 +1165,8 @@ def test_the_first_leader_creates_the_cluster() -> None:
         admin_port=0,
         utc_offset_min=0,
         group=GROUP,
+        level=LEVEL_MAX,
+        types=built_in_declarations(),
     )
     core = NodeCore(
         node=N1,
@@ -1448,7 +1451,6 @@ def test_a_moved_peer_is_contacted_at_its_announced_address() -> None:
 def test_a_member_proposes_its_configured_addresses() -> None:
     """A refusal is logged once, and the update is not proposed again."""
     bench = NodeHarness()
-    bench.config = replace(bench.config, level=1)
     bench.core = NodeCore(
         node=N1,
         boot=5,

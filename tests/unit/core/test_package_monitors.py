@@ -24,7 +24,6 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, EverythingTerminated, MonitorDied, ResourceReported
 from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.resource_manager.known_types import known_types
 from clussvc.resource_manager.monitor_pool import package_monitor
 from clussvc.resource_manager.monitor_session import MonitorSession
 from clussvc.resource_manager.state_machine import LocalResource
@@ -45,7 +44,7 @@ TYPES = (
 def bench():
     bench = NodeHarness()
     added = {info.name.casefold(): RegisteredType(declaration=info) for info in TYPES}
-    bench.config = replace(bench.config, level=1, types={**known_types(bench.config), **added})
+    bench.config = replace(bench.config, types={**bench.config.types, **added})
     return bench
 
 
@@ -170,7 +169,7 @@ def test_an_in_place_restart_starts_the_monitor_that_an_earlier_release_lacked(b
 def test_a_disk_is_not_suspended_under_the_processes_of_another_monitor(bench, types, is_suspended):
     for number, name in enumerate(types):
         bench.commit(CreateResource(resource=ResourceId(f"r{number}"), name=name, type=name, group=GROUP))
-    config = replace(bench.config, level=2)
+    config = bench.config
 
     assert bool(suspension_limit_ms(config, config.groups[GROUP])) == is_suspended
     assert [problem.code for problem in suspension_findings(config, (), {})] == ["no-suspension"] * (not is_suspended)

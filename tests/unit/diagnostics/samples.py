@@ -31,11 +31,9 @@ ISOLATED = replace(MEMBER, phase=NodePhase.ASKING, holds_quorum=False, quorum_le
 PORT_TAKEN = "online failed: online of the script failed: RuntimeError: port 80 is taken by nginx (pid 812)"
 
 
-def healthy(level: int = 2) -> Config:
+def healthy() -> Config:
     """Return three nodes, with WEB online on NODE1 and SQL on NODE2."""
-    return replace(
-        cluster(group("WEB", 1), resource("SITE", "WEB"), group("SQL", 2), resource("APP", "SQL")), level=level
-    )
+    return cluster(group("WEB", 1), resource("SITE", "WEB"), group("SQL", 2), resource("APP", "SQL"))
 
 
 def after(config: Config, *updates: Update, at_ms: int = NOW_MS) -> Config:

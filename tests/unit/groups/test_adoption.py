@@ -21,7 +21,7 @@ def imported(disabled=""):
         "MAIN": {"owner": "NODE1", "resources": {"LEAD": {"promotes": "DB", "scores": {}}, "IP": {"agent": "Dummy"}}},
     }
     nodes = dict.fromkeys(("NODE1", "NODE2", "NODE3"), "up")
-    config = World({"level": 2, "given": {"nodes": nodes, "groups": groups}}).config
+    config = World({"given": {"nodes": nodes, "groups": groups}}).config
     return replace(
         config,
         groups={**config.groups, "APP": replace(config.groups["APP"], firm_dependencies=("MAIN",))},

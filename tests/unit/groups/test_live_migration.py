@@ -13,7 +13,7 @@ from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL, cluster, group, r
 
 TYPES = {"guest": RegisteredType(declaration=TypeDeclaration(name="Guest", description="", travels=True))}
 GUEST = replace(resource("VM", "SQL"), type="Guest", persistent_state=True)
-RUNNING = replace(cluster(replace(group("SQL", 1, 1, 3, 2), epoch=5), GUEST), level=1, types=TYPES)
+RUNNING = replace(cluster(replace(group("SQL", 1, 1, 3, 2), epoch=5), GUEST), types=TYPES)
 
 
 def to(node, cause=MoveCause.ADMIN):

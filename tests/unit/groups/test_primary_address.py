@@ -6,6 +6,7 @@ import pytest
 
 from clussvc.groups import promotion
 from clussvc.model.config import Config, Group, Interface, Node, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.catalogue import built_in_type
@@ -20,7 +21,7 @@ def address_for(monkeypatch, *, state=ResourceState.ONLINE, released=False, inte
     nodes[2] = replace(nodes[2], interfaces=interfaces)
     group = Group(id="sql", name="SQL", owner=1, released=released)
     types = {primary.type.casefold(): RegisteredType(declaration=built_in_type(primary.type).info)}
-    config = Config(cluster="c", name="c", level=3, nodes=nodes, groups={"sql": group}, types=types)
+    config = Config(cluster="c", name="c", level=LEVEL_MAX, nodes=nodes, groups={"sql": group}, types=types)
     return promotion.primary_address(config, replica, 2)
 
 

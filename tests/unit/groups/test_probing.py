@@ -79,7 +79,7 @@ def test_probe_results_refuse_or_warn(answers: dict, refused: str, warned: str) 
 
 def test_adoption_needs_the_group_on_that_node() -> None:
     groups = {"SQL": {"owner": "NODE1", "resources": {"APP": {"agent": "Dummy"}}}}
-    config = World({"level": 2, "given": {"nodes": {"NODE1": "up", "NODE2": "up"}, "groups": groups}}).config
+    config = World({"given": {"nodes": {"NODE1": "up", "NODE2": "up"}, "groups": groups}}).config
     adopts = replace(config.resources["APP"], private={"Agent": "Dummy", "AdoptRunning": 1}, **OFFLINE)
     nodes, remarks = Nodes(replace(config, resources={"APP": adopts}), NODE2=SERVICE), []
 
@@ -140,7 +140,7 @@ def test_of_unlimited_parallel_groups_only_promotable_resources_are_probed() -> 
         "FARM": {**everywhere, "resources": {"SITE": {"agent": "Dummy"}}},
         "MAIN": {"owner": "NODE1", "resources": {"LEAD": {"promotes": "DB", "scores": {}}}},
     }
-    config = World({"level": 2, "given": {"nodes": {"NODE1": "up", "NODE2": "up"}, "groups": groups}}).config
+    config = World({"given": {"nodes": {"NODE1": "up", "NODE2": "up"}, "groups": groups}}).config
 
     assert probe_for(config, config.resources["DB"], 1).copies == 2
     assert [True, False] == [is_exclusive(config, config.resources[each]) for each in ("DB", "SITE")]
@@ -152,7 +152,7 @@ def test_of_unlimited_parallel_groups_only_promotable_resources_are_probed() -> 
 def test_a_start_must_not_exceed_max_instances(limit: int, running: str, refused: bool) -> None:
     names = ["NODE1", "NODE2", "NODE3"]
     groups = {"FARM": {"parallel": limit, "at": names[:limit], "resources": {"SITE": {"agent": "Dummy"}}}}
-    config = World({"level": 2, "given": {"nodes": dict.fromkeys(names, "up"), "groups": groups}}).config
+    config = World({"given": {"nodes": dict.fromkeys(names, "up"), "groups": groups}}).config
     config = replace(config, resources={key: replace(each, **OFFLINE) for key, each in config.resources.items()})
 
     assert refused == bool(start_refusal(Nodes(config, **{running: SERVICE}), updates.OnlineGroup(group="FARM"), []))

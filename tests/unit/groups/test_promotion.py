@@ -9,13 +9,14 @@ from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.result import with_groups, with_resources
 from clussvc.global_update.updates import ForcePrimary, OnlineGroup, Proposal, SetNodeAttributes, SetSyncSet
 from clussvc.groups.promotion import owner_obstacle
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.clone_state import promotion_attribute
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.states import StartWait
 from tests.scenarios.test_planner import World, happen
 
 
-def world_of(scores, *, level=2, **lead):
+def world_of(scores, *, level=LEVEL_MAX, **lead):
     promotes = {"promotes": "DB", "scores": scores, **lead}
     groups = {
         "COPIES": {"parallel": 0, "at": ["NODE1", "NODE2", "NODE3"], "resources": {"DB": {"agent": "Stateful"}}},
@@ -51,12 +52,6 @@ def test_forcing_the_waiting_owner_starts_the_group_again():
     world.do(ForcePrimary(resource="LEAD", node=1))
     world.settle()
     assert (1, 2) == (world.config.groups["MAIN"].owned, world.config.groups["MAIN"].epoch)
-
-
-def test_level_1_applies_these_updates_as_it_always_did():
-    world = world_of({"NODE1": -1}, level=1, state="Failed")
-    assert "has never had a primary" in refusal(world, ForcePrimary(resource="LEAD", node=1))
-    assert "must contain the primary" in refusal(world, SetSyncSet(resource="LEAD", node=1, epoch=1, term=0, nodes=()))
 
 
 def test_a_move_to_a_node_that_is_not_a_candidate_is_refused():

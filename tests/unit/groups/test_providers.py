@@ -81,4 +81,4 @@ def test_number_and_size_of_providers_are_limited(monkeypatch) -> None:
     top = resource("top", "WEB", depends_on=("app",))
     long = {"CommandLine": "x" * 1000, "CurrentDirectory": "/srv"}
     config = stack(top, resource("app", "WEB", type="Generic Application", private=long))
-    assert {"CurrentDirectory": "/srv"} == providers_of(config, top, N1)[0].private
+    assert {"CurrentDirectory": "/srv", "UseNetworkName": 0} == providers_of(config, top, N1)[0].private

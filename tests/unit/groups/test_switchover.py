@@ -26,7 +26,6 @@ from clussvc.model.resources.switchover import FinalPosition, PrimaryRecord, Rep
 from clussvc.model.states import MoveCause
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
-from tests.unit.resource_manager.hooks.samples import refusals
 
 PLANNED = [MoveCause.ADMIN, MoveCause.NODE_STOPPING, MoveCause.FAILBACK, MoveCause.OWNERS_CHANGED, MoveCause.DEPENDENCY]
 FINAL = FinalPosition(term=1, position="7", binding=True)
@@ -78,7 +77,6 @@ def test_a_failover_needs_none(cause):
 @pytest.mark.parametrize(("reports", "spares"), [(3, ("NODE3",)), (2, ())])
 def test_a_successor_learns_which_other_spares_still_run(reports, spares):
     world = reporting(*[RUNNING] * reports)
-    world.config = replace(world.config, level=3)
     last = PrimaryRecord(term=1, limit=1, spares=("NODE2", "NODE3"))
     world.do(SetNodeAttributes(node=1, values={primary_attribute("LEAD"): encode_record(last)}))
     assert spares == primary_view(world.config, world.config.resources["LEAD"], 2, bool).spares
@@ -99,7 +97,7 @@ def test_an_unfinished_demotion_returns():
     assert 1 == owner(demote(reporting(RUNNING, RUNNING, RUNNING), MoveCause.ADMIN, FinalPosition(term=1)))
 
 
-def test_a_node_of_an_earlier_release_can_take_over():
+def test_a_replica_without_a_report_can_take_over():
     assert 2 == owner(demote(reporting(RUNNING), MoveCause.ADMIN))
 
 
@@ -162,13 +160,6 @@ def test_commands_and_validation_name_an_unverified_move(has_positions):
         assert expected == len([*switchover_notes(config, update)])
     for update in (replace(move, to=1), StopNode(node=2), RemovePossibleOwner(resource="LEAD", node=2)):
         assert not [*switchover_notes(config, update)]
-
-
-def test_a_position_command_needs_level_3():
-    config = reporting().config
-    agent = replace(config.resources["DB"], private={"PositionCommand": "echo 1"})
-    assert "level 3" in refusals(config, agent, "PositionCommand")[0]
-    assert not refusals(replace(config, level=3), agent, "PositionCommand")
 
 
 def test_status_shows_no_candidate_whose_promotion_is_refused():

@@ -22,8 +22,8 @@ READY = replace(TESTABLE, passed_test="delay 1.1")
 BEHIND = replace(READY, backlog="9 bytes of its log", backlog_bytes=9, backlog_ms=45_000)
 
 
-def moving(target=TESTABLE, *, to=2, cause=MoveCause.ADMIN, level=4):
-    world = reporting(TESTABLE, target, TESTABLE, level=level)
+def moving(target=TESTABLE, *, to=2, cause=MoveCause.ADMIN):
+    world = reporting(TESTABLE, target, TESTABLE)
     world.do(MoveGroup(group="MAIN", to=to, cause=cause, because="test"))
     return world
 
@@ -37,7 +37,7 @@ def decisions(world):
 
 
 def delayed(*reports, **fields):
-    world = reporting(BEHIND, *reports, level=4, state="Online Pending")
+    world = reporting(BEHIND, *reports, state="Online Pending")
     fields = {"in_step": (1, 2), "warnings": {delay_key("NODE1"): "it waits"}, **fields}
     world.config = with_resources(world.config, [replace(world.config.resources["LEAD"], **fields)])
     return world
@@ -66,7 +66,7 @@ def test_a_move_without_a_target_needs_one_node_that_passes():
     assert (False, []) == (is_held(world), decisions(world))
 
 
-@pytest.mark.parametrize("move", [{"cause": MoveCause.RESOURCE_FAILURE}, {"level": 3}, {"target": ReplicaReport()}])
+@pytest.mark.parametrize("move", [{"cause": MoveCause.RESOURCE_FAILURE}, {"target": ReplicaReport()}])
 def test_other_moves_wait_for_no_test(move):
     assert not is_held(moving(**move))
 

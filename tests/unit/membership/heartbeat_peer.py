@@ -7,6 +7,7 @@ from collections.abc import Collection
 from clussvc.comms.heartbeats import PHASES, parse_heartbeat
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import LAN
 from clussvc.model.states import NodePhase
 from clussvc.native import Heartbeats
@@ -18,7 +19,7 @@ class HeartbeatPeer(HeartbeatTable):
     """A HeartbeatTable with its own sender and receiver."""
 
     def __init__(
-        self, node: NodeId, peers: Collection[NodeId], *, boot: int = 1, now_ms: int = 0, level: int = 0
+        self, node: NodeId, peers: Collection[NodeId], *, boot: int = 1, now_ms: int = 0, level: int = LEVEL_MAX
     ) -> None:
         super().__init__(node=node, timing=LAN)
         self.native = Heartbeats(node, boot, KEY, level=level)

@@ -21,7 +21,9 @@ from clussvc.membership.connectivity import (
 )
 from clussvc.model.config import Config, Interface, Network, Node, default_network
 from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.states import InterfaceState, NetworkState
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 UP, UNREACHABLE, FAILED, UNAVAILABLE = (
     InterfaceState.UP,
@@ -64,7 +66,12 @@ def cluster(
         )
     first_network = replace(default_network(0), role=role)
     return Config(
-        cluster=ClusterId("c"), name="C", nodes=nodes, networks={first_network.id: first_network} if role != 3 else {}
+        cluster=ClusterId("c"),
+        name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
+        nodes=nodes,
+        networks={first_network.id: first_network} if role != 3 else {},
     )
 
 

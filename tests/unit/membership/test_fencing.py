@@ -20,8 +20,10 @@ from clussvc.membership.fencing import (
 from clussvc.membership.regroup import RESTART_GRACE_MS, declare_down
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import LAN
 from clussvc.model.states import NodePhase
+from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
@@ -40,6 +42,8 @@ def configured(*devices: FenceDevice, required: bool = False) -> Config:
     return Config(
         cluster=ClusterId("c"),
         name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
         timing=LAN,
         voters_version=3,
         nodes=nodes,

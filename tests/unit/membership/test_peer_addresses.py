@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import SetLevel, SetNetworkProperties, SetNodeAddresses
+from clussvc.global_update.updates import SetNetworkProperties, SetNodeAddresses
 from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
 from clussvc.model.config import Config
 from clussvc.model.ids import NetworkId, NodeId
@@ -17,7 +17,7 @@ N1, N2 = NodeId(1), NodeId(2)
 
 @pytest.fixture
 def world() -> World:
-    return three_nodes().do(SetLevel(level=1))
+    return three_nodes()
 
 
 def config(world: World) -> Config:
@@ -58,15 +58,6 @@ def test_the_configured_addresses_are_proposed_to_the_log(world: World) -> None:
 
     assert 2 == len(config(world).all_networks)
     assert not whereabouts.differs_from_config(config(world))
-    assert whereabouts.pending_update(config(world)) is None
-
-
-def test_nothing_is_written_that_older_releases_cannot_read() -> None:
-    """At functional level 0 the node only notices that the log differs."""
-    world = three_nodes()
-    whereabouts = PeerAddresses(N1, listens(world, N1, "198.51.100.1"))
-
-    assert whereabouts.differs_from_config(config(world))
     assert whereabouts.pending_update(config(world)) is None
 
 

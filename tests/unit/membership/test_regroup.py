@@ -12,9 +12,11 @@ from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, level_blocker
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId, RequestId
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.quorum import Quorum, slowest_silence_ms
 from clussvc.model.settings import LAN, SELF_FENCE_MS
 from clussvc.model.states import NodePhase
+from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
@@ -26,7 +28,15 @@ def three_nodes() -> Config:
     """Return three nodes that are up, each in incarnation 4 of boot 1."""
     one = Node(id=N1, name="N", addresses=(), port=1, up=True, voter=True, incarnation=4, boot=1)
     nodes = {node: replace(one, id=node, name=f"N{node}") for node in (N1, N2, N3)}
-    return Config(cluster=ClusterId("c"), name="C", timing=LAN, voters_version=3, nodes=nodes)
+    return Config(
+        cluster=ClusterId("c"),
+        name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
+        timing=LAN,
+        voters_version=3,
+        nodes=nodes,
+    )
 
 
 class RegroupHarness:
@@ -59,6 +69,14 @@ class RegroupHarness:
 def hearing() -> RegroupHarness:
     made = RegroupHarness()
     assert made.receive(speaker(1), NodePhase.MEMBER, for_ms=1_000) == []
+    return made
+
+
+def acquainted_speaker(boot: int, level: int) -> HeartbeatPeer:
+    """Return N3 after it has heard all its peers."""
+    made = HeartbeatPeer(N3, (N1, N2), boot=boot, level=level)
+    for peer in (N1, N2):
+        made.receive(HeartbeatPeer(peer, (N3,)).send(0), 0)
     return made
 
 
@@ -237,15 +255,17 @@ def test_a_node_that_may_use_a_slower_profile_gets_a_longer_timeout(
 def test_the_level_rises_only_when_every_node_supports_it(hearing: RegroupHarness) -> None:
     """A node that could not read the new level's entries would be lost."""
 
-    def why(level: int = 1) -> str:
-        return level_blocker(hearing.config, hearing.coordinator, level, node=N1, now_ms=hearing.now_ms)
+    def why() -> str:
+        return level_blocker(hearing.config, hearing.coordinator, LEVEL_MAX, node=N1, now_ms=hearing.now_ms)
 
+    hearing.config = replace(hearing.config, level=LEVEL_MIN)
     assert why() == "N2 is not up, so its release is unknown; start it or evict it first"
     hearing.config = replace(hearing.config, nodes={n: hearing.config.nodes[n] for n in (N1, N3)})
-    assert why() == "N3 runs a release that supports only level 0; upgrade it first"
+    hearing.receive(acquainted_speaker(2, LEVEL_MIN), NodePhase.MEMBER, for_ms=200)
+    assert why() == f"N3 runs a release that supports only level {LEVEL_MIN}; upgrade it first"
 
-    newer = HeartbeatPeer(N3, (N1, N2), boot=2, level=1)
+    newer = acquainted_speaker(3, LEVEL_MAX)
     hearing.receive(newer, NodePhase.MEMBER, for_ms=200)
     assert why() == ""
-    hearing.config = replace(hearing.config, level=1)
-    assert why() == "it is already 1"
+    hearing.config = replace(hearing.config, level=LEVEL_MAX)
+    assert why() == f"it is already {LEVEL_MAX}"

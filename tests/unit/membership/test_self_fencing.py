@@ -4,8 +4,10 @@ import pytest
 
 from clussvc.membership.self_fencing import watchdog_timeout_s
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import LAN
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 
 @pytest.mark.parametrize(
@@ -13,4 +15,6 @@ from clussvc.model.settings import LAN
 )
 def test_the_timeout_outlasts_the_wait_of_a_group(delay_s, timeout_s):
     group = Group(id="g", name="G", failover_delay_s=delay_s, start_ms=40_000)
-    assert timeout_s == watchdog_timeout_s(Config(cluster="c", name="C", timing=LAN, groups={"g": group}))
+    assert timeout_s == watchdog_timeout_s(
+        Config(cluster="c", name="C", level=LEVEL_MAX, types=BUILT_IN_TYPES, timing=LAN, groups={"g": group})
+    )

@@ -10,11 +10,13 @@ from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.regroup import declare_down, settled
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost
 from clussvc.quorum.lease import QuorumLease
 from clussvc.quorum.switch import log_switch_blocker
+from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
@@ -121,6 +123,8 @@ def config(*, unsettled: bool, nodes: frozenset[NodeId] = ALL) -> Config:
     return Config(
         cluster=ClusterId("c"),
         name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
         timing=ON_DISK,
         quorum=DISK,
         voters_version=2,

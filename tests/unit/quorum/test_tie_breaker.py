@@ -9,11 +9,13 @@ import pytest
 from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, SetVoter
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness
 from clussvc.quorum.tie_breaker import VoteStep, next_step
 from clussvc.quorum.virtual_voter import WitnessDecision, dropped_vote_voter, witness_voter
+from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = (NodeId(number) for number in (1, 2, 3))
@@ -41,6 +43,8 @@ def config_of(
     return Config(
         cluster=ClusterId("c"),
         name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
         timing=LAN,
         voters_version=7,
         nodes=nodes,

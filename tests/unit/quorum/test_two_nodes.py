@@ -14,10 +14,12 @@ from clussvc.global_update.updates import NodeUp, OpenWitness, Proposal, SetClus
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.states import NodePhase
 from clussvc.model.view import TIE_REMEDY, LiveView, PeerView
 from clussvc.model.voting.witness import Witness
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 
@@ -31,7 +33,14 @@ def devices(*nodes: NodeId) -> dict[FenceDeviceId, FenceDevice]:
     return {each.id: each for each in found}
 
 
-PLAIN = Config(cluster=ClusterId("c"), name="C", level=2, voters_version=2, nodes={N1: node(N1), N2: node(N2)})
+PLAIN = Config(
+    cluster=ClusterId("c"),
+    name="C",
+    types=BUILT_IN_TYPES,
+    level=LEVEL_MAX,
+    voters_version=2,
+    nodes={N1: node(N1), N2: node(N2)},
+)
 OPEN = replace(PLAIN, fencing_tie_breaker=True, fence_devices=devices(N1, N2), witness=Witness(opened=2))
 THREE = replace(OPEN, nodes={**OPEN.nodes, N3: replace(node(N3), voter=False)}, witness=Witness())
 ALONE = LiveView(
@@ -72,12 +81,6 @@ def test_turning_it_off_and_on_needs_a_new_opening() -> None:
 
 def test_it_is_not_opened_for_two_voters_among_three_nodes() -> None:
     assert not after(THREE, OpenWitness(voters_version=2)).witness_open
-
-
-def test_it_is_refused_below_level_two() -> None:
-    old = replace(PLAIN, level=1)
-
-    assert not after(old, SetClusterProperties(common={"FencingTieBreaker": 1})).fencing_tie_breaker
 
 
 def test_the_quorum_cannot_change_while_it_is_on() -> None:

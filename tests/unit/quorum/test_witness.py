@@ -8,6 +8,7 @@ import pytest
 
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import LAN
 from clussvc.model.voting.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
@@ -21,6 +22,7 @@ from clussvc.quorum.witness import (
     WitnessAnswered,
     WitnessClient,
 )
+from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3, N4 = (NodeId(number) for number in (1, 2, 3, 4))
@@ -33,7 +35,16 @@ def config_of(*voters: NodeId, opened: int = 3, version: int = 3) -> Config:
     one = Node(id=N1, name="N", addresses=(), port=1, up=True, voter=True, incarnation=1, boot=1)
     nodes = {node: replace(one, id=node, name=f"N{node}") for node in voters}
     witness = replace(WITNESS, opened=opened)
-    return Config(cluster=ClusterId("c"), name="C", timing=LAN, voters_version=version, nodes=nodes, witness=witness)
+    return Config(
+        cluster=ClusterId("c"),
+        name="C",
+        level=LEVEL_MAX,
+        types=BUILT_IN_TYPES,
+        timing=LAN,
+        voters_version=version,
+        nodes=nodes,
+        witness=witness,
+    )
 
 
 class WitnessHarness:

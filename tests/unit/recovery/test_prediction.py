@@ -11,10 +11,12 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.result import with_node
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.catalogue import built_in_declarations
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = {"addresses": ("192.0.2.1",), "port": 1, "up": True, "voter": True, "joining": False}
 GROUP = Group(id="g", name="G", owner=1, epoch=1, released=False, failover_delay_s=MEASURED_DELAY)
@@ -30,7 +32,8 @@ def cluster(*resources, **fields):
     config = Config(
         cluster="c",
         name="C",
-        level=4,
+        types=BUILT_IN_TYPES,
+        level=LEVEL_MAX,
         nodes={number: Node(id=number, name=f"N{number}", **NODE) for number in (1, 2, 3)},
         groups={"g": replace(GROUP, **fields)},
         resources={member.id: member for member in resources},

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 
 import pytest
 
@@ -26,18 +25,6 @@ def config() -> Config:
 
 def trouble(config: Config, home: Endpoint) -> str:
     return AddressAnnouncer(N1, home, tls=None, config=lambda: config, is_member=lambda: True, reached=dict).problem
-
-
-def test_a_second_address_needs_functional_level_1(config: Config) -> None:
-    """At level 0 the warning names the remedy. A change that does not affect the peers causes no warning."""
-    known = config.nodes[N1]
-    home = Endpoint(addresses=known.addresses, port=known.port, admin_port=known.admin_port)
-
-    assert not trouble(config, home)
-    assert not trouble(config, replace(home, admin_port=9))
-    assert trouble(config, replace(home, addresses=(*home.addresses, "198.51.100.1"))).endswith(
-        "'cluster upgrade finish'"
-    )
 
 
 def test_announcements_are_validated(config: Config) -> None:

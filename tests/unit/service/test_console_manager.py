@@ -5,6 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 from clussvc.model.config import Config
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.service.workers import console
 from tests.waiting import wait_until
 
@@ -34,14 +35,14 @@ def test_the_http_api_alone_keeps_the_process_running_until_it_is_disabled(monke
     monkeypatch.setattr(manager, "_request", start)
     monkeypatch.setattr(console, "CHECK_S", 0.01)
     try:
-        manager.update_config(Config(cluster="c", name="C", private={"HttpApi": "1"}))
+        manager.update_config(Config(cluster="c", name="C", level=LEVEL_MAX, private={"HttpApi": "1"}))
         wait_until(lambda: started, "the process is started")
         assert manager.http_api_state({}) == {"url": "https://192.0.2.1:3345/api/v1"}
 
         started[0].exit_code = 1
         wait_until(lambda: len(started) == 2, "the process is started again")
 
-        manager.update_config(Config(cluster="c", name="C"))
+        manager.update_config(Config(cluster="c", name="C", level=LEVEL_MAX))
         wait_until(lambda: started[1].exit_code, "the process is ended")
         assert "problem" in manager.http_api_state({})
     finally:

@@ -5,16 +5,20 @@ from __future__ import annotations
 import threading
 
 from clussvc.model.config import Config, Group
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security import redaction
 from clussvc.service import known_secrets
 from clussvc.service.known_secrets import KnownSecrets
+from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.waiting import wait_until
 
 
 def known_after(*groups: Group) -> frozenset[str]:
     secrets = KnownSecrets(lambda only, limit: [])
     for group in groups:
-        secrets.update_config(Config(cluster="c", name="C", groups={group.id: group}))
+        secrets.update_config(
+            Config(cluster="c", name="C", level=LEVEL_MAX, types=BUILT_IN_TYPES, groups={group.id: group})
+        )
     return secrets.redactor.values
 
 
@@ -45,7 +49,9 @@ def test_the_core_thread_leaves_large_secrets_to_another(monkeypatch) -> None:
 
     def update(**private: str) -> None:
         small = Group(id="s", name="SMALL", private=private)
-        secrets.update_config(Config(cluster="c", name="C", groups={"g": large, "s": small}))
+        secrets.update_config(
+            Config(cluster="c", name="C", level=LEVEL_MAX, types=BUILT_IN_TYPES, groups={"g": large, "s": small})
+        )
 
     large = web("Keys", Keys="\n".join(f"key-number-{number}" for number in range(2_000)))
     secrets = KnownSecrets(lambda only, limit: [])

@@ -18,6 +18,7 @@ from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record
 from clussvc.service import runtime
 from clussvc.service.runtime import INBOX_MAX, HistoryWriter, Inbox, Runtime
@@ -25,7 +26,7 @@ from tests.waiting import wait_until
 
 pytestmark = pytest.mark.suite("loopback")
 
-CONFIG = Config(cluster=ClusterId("c"), name="T")
+CONFIG = Config(cluster=ClusterId("c"), name="T", level=LEVEL_MAX)
 VIEW = SimpleNamespace(node=NodeId(1))
 ROOT = Author(who="root")
 

@@ -19,14 +19,14 @@ from tests.unit.global_update.world import N1, N2, SQL
 class Scene:
     """NODE2 runs the resources r0, r1 and so on, and ``node`` has a detector."""
 
-    def __init__(self, *, count=1, node=N1, level=LEVEL_MAX, confirmed=False):
+    def __init__(self, *, count=1, node=N1, confirmed=False):
         common = {"type": "Generic Application", "group": SQL, "private": {"CommandLine": "serve"}}
         world = self.world = newest().do(
             *(CreateResource(resource=f"r{n}", name=f"R{n}", **common) for n in range(count)),
             AssignGroup(group=SQL, epoch=0, to=N2, because="a test"),
         )
         online = [replace(each, state=ResourceState.ONLINE) for each in world.config.resources_of(SQL)]
-        world.config = replace(with_resources(world.config, online), level=level)
+        world.config = replace(with_resources(world.config, online), level=LEVEL_MAX)
         self.events, self.probed, self.during_probe = [], [], lambda: None
         self.detector = CopyDetector(
             node, config=lambda: world.config, probe=self.probe, confirm=lambda _: confirmed, execute=self.execute
@@ -60,8 +60,8 @@ def test_weak_evidence_needs_the_other_nodes(evidence, confirmed):
     assert counts == bool(Scene(confirmed=confirmed).rounds(evidence))
 
 
-def test_nothing_is_proposed_by_the_owner_or_below_level_3():
-    assert [] == Scene(node=N2).rounds(Evidence.CERTAIN) == Scene(level=2).rounds(Evidence.CERTAIN)
+def test_nothing_is_proposed_by_the_owner():
+    assert [] == Scene(node=N2).rounds(Evidence.CERTAIN)
 
 
 def test_a_group_that_is_assigned_during_the_probe_is_not_reported():

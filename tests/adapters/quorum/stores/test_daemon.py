@@ -12,6 +12,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.config import Config
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import parse_store_url
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
@@ -83,7 +84,9 @@ def test_the_first_decision_survives_a_restart(daemon):
 
 def test_a_check_reports_how_long_the_daemon_takes_to_sync_a_decision(daemon, monkeypatch):
     monkeypatch.setattr(storage, "sync_directory", lambda _: time.sleep(0.04))
-    config = Config(cluster="c", name="C", witness=daemon.witness, witness_credential=daemon.credential.text)
+    config = Config(
+        cluster="c", name="C", level=LEVEL_MAX, witness=daemon.witness, witness_credential=daemon.credential.text
+    )
     inbox, before = queue.SimpleQueue(), set(daemon.data.rglob(f"{TRIAL_PREFIX}*"))
     manager = WitnessManager("c", WitnessWriter(node=1, boot=1), inbox.put, lambda: config)
     try:

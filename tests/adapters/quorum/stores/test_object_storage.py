@@ -14,6 +14,7 @@ from clussvc.core.events import WitnessChecked
 from clussvc.http_server import Response
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.voting.witness import Witness
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.devices.stores import objects, preparation, transport
@@ -289,7 +290,7 @@ def test_a_node_that_sees_a_copy_of_the_store_misses_the_marker(witness):
 
 def test_a_decision_does_not_wait_for_a_check_and_uses_the_newest_credential(store, witness):
     configured, inbox, checking = Witness(path=store.url, token=TOKEN), queue.SimpleQueue(), threading.Event()
-    configs = [Config(cluster="c", name="C", witness=configured, witness_credential=KEY)]
+    configs = [Config(cluster="c", name="C", level=LEVEL_MAX, witness=configured, witness_credential=KEY)]
     manager = WitnessManager("c", WitnessWriter(node=1, boot=1), inbox.put, lambda: configs[-1])
 
     def hang_first(request):
@@ -315,7 +316,9 @@ def test_a_decision_does_not_wait_for_a_check_and_uses_the_newest_credential(sto
 
 def test_the_credential_of_a_new_witness_is_not_sent_to_the_old_one(store):
     old, inbox = Witness(path=store.url, token=TOKEN), queue.SimpleQueue()
-    config = Config(cluster="c", name="C", witness=replace(old, token="f" * 16), witness_credential=KEY)
+    config = Config(
+        cluster="c", name="C", level=LEVEL_MAX, witness=replace(old, token="f" * 16), witness_credential=KEY
+    )
     manager = WitnessManager("c", WitnessWriter(node=1, boot=1), inbox.put, lambda: config)
     try:
         manager.watch(old)

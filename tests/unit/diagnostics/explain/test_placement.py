@@ -29,6 +29,7 @@ def test_owned_group_shows_owner_candidates_next_owner_and_policies() -> None:
         node(4, paused=True),
         group("SQL", 3, 3, 4, anti_affinity=("db",)),
         group("ERP", 1, anti_affinity=("db",)),
+        group("MAIL", 2),
         resource("APP", "SQL"),
     )
 

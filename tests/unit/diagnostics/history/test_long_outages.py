@@ -10,6 +10,7 @@ from clussvc.diagnostics.history.availability import availability
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.operations import describe_maintenance
 from clussvc.diagnostics.history.past import describe_node_loss, describe_outage, outage_steps, preceding_changes
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author, ValueChange
 from clussvc.model.reports import outcome_unknown
@@ -116,7 +117,7 @@ def test_a_farm_is_down_while_no_host_accepts_clients(end):
     }
     config = SimpleNamespace(
         types={},
-        level=3,
+        level=LEVEL_MAX,
         instances_of=lambda _: [SimpleNamespace(id="host", name="WEB", instance=0)],
         resources_of=resources.get,
     )

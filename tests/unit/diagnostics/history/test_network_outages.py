@@ -56,7 +56,6 @@ def test_other_nodes_and_other_networks_cause_no_outage():
 
 def test_the_history_gets_the_node_that_is_cut_off_and_the_time_of_its_last_heartbeat():
     world = three_nodes()
-    world.config = replace(world.config, level=2)
 
     def report(node, *silent, **delays):
         member = world.config.nodes[node]

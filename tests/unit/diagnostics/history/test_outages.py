@@ -15,6 +15,7 @@ from clussvc.model.outages.node import STOPPED_EARLIER, with_times
 from clussvc.model.records import GAP, Author, HistoryEntry, Record
 from clussvc.model.reports import Severity
 from clussvc.model.states import ResourceState
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 RUNNING = [(1, "node.up", "A"), (1, "node.up", "B"), (10, "group.created", "WEB"), (10, "resource.online", "App")]
 BACK = [(500, "node.up", "A"), (501, "resource.online", "App")]
@@ -34,7 +35,7 @@ def history(*events):
 
 def figures(entries, period=(0, 1_010_000), **options):
     app = SimpleNamespace(name="App", type="Generic Script", state=ResourceState.ONLINE, persistent_state=True)
-    config = SimpleNamespace(types={}, level=3, instances_of=lambda _: (), resources_of=lambda _: [app])
+    config = SimpleNamespace(types=BUILT_IN_TYPES, instances_of=lambda _: (), resources_of=lambda _: [app])
     return availability(
         config, [SimpleNamespace(id="g", name="WEB", instance=0)], entries, (0, 1_010_000), period, **options
     )[0]

@@ -22,7 +22,6 @@ def problems(config: Config) -> list[tuple[str, str]]:
 def test_a_path_to_the_quorum_disk_is_reported_until_it_returns() -> None:
     config, access = replace(healthy(), quorum=DISK), QuorumAccess(N2)
     access.path_problem = LOST
-    assert access.to_report(replace(config, level=1), None, 0) is None
 
     config = after(config, access.to_report(config, None, 0))
     assert [("quorum-paths", "degraded")] == problems(config)

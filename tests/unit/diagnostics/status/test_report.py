@@ -112,13 +112,6 @@ def test_group_that_is_set_offline_is_ok() -> None:
     assert ("ok", "The only started group is online.") == (found["health"], found["headline"])
 
 
-def test_earlier_levels_store_no_records_but_report_the_present_failure() -> None:
-    config = after(healthy(level=1), reported(N1, FAILED, f"{PORT_TAKEN} (3 of 3 restarts used in the last 15 min)"))
-
-    assert ((), 0) == (config.resources[SITE].failures, config.resources[SITE].since_ms)
-    assert ["port 80 is taken by nginx (pid 812)"] == [each["cause"] for each in report(config)["problems"]]
-
-
 def test_node_without_quorum_knows_only_its_own_groups() -> None:
     found = report(healthy(), ISOLATED)
 

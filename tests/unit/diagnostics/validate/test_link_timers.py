@@ -6,11 +6,13 @@ import pytest
 
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.model.config import Config, Node, default_network
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODES = {key: Node(id=key, name=f"N{key}", addresses=(f"10.0.0.{key}", f"10.0.1.{key}"), port=1) for key in (1, 2, 3)}
-AUTO = Config(cluster="c", name="C", level=2, nodes=NODES, timing=auto_timing(2_000))
+AUTO = Config(cluster="c", name="C", types=BUILT_IN_TYPES, level=LEVEL_MAX, nodes=NODES, timing=auto_timing(2_000))
 
 
 def bond(gap_ms, mechanism="miimon", link="bond0"):

@@ -7,11 +7,13 @@ import pytest
 from clussvc.diagnostics.validate.timing_findings import timing_findings
 from clussvc.membership.adaptive.stalls import tolerated_pause_ms
 from clussvc.model.config import Config, Node
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing, parse_profile
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = Node(id=1, name="N1", addresses=("192.0.2.1",), port=1, up=True)
-FIXED = Config(cluster="c", name="C", level=2, nodes={1: NODE}, timing=LAN)
+FIXED = Config(cluster="c", name="C", types=BUILT_IN_TYPES, level=LEVEL_MAX, nodes={1: NODE}, timing=LAN)
 AUTO = replace(FIXED, timing=auto_timing(500))
 
 
@@ -38,7 +40,6 @@ def test_a_tolerated_stall_or_an_earlier_release_causes_no_warning():
     [
         (AUTO, 1_200, "cluster config set MinimumLease=1600"),
         (FIXED, 1_200, "cluster config set TimingProfile=1600ms"),
-        (replace(FIXED, level=1), 1_200, "Choose a slower timing profile."),
         (FIXED, 90_000, "Find out what paused the machine."),
     ],
 )

@@ -19,7 +19,7 @@ class Owner:
     """The owner of the group WEB, and what it has last told the address."""
 
     def __init__(self, *resources, stuck=()):
-        self.config = replace(cluster(group("WEB", 1), *resources), level=2)
+        self.config = cluster(group("WEB", 1), *resources)
         self.groups = OwnedGroups(N1, FailureQueue())
         self.groups.update_config(self.config)
         self.serves = False

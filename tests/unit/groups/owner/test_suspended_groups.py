@@ -8,16 +8,19 @@ from clussvc.diagnostics.status.overview import overview
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import begin_suspension
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import EverythingTerminated, ResourceReported
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.resource_manager.state_machine import LocalResource
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 ONLINE = {"type": "Generic Application", "persistent_state": True, "state": ResourceState.ONLINE}
 CONFIG = Config(
     cluster="c",
     name="C",
-    level=2,
+    types=BUILT_IN_TYPES,
+    level=LEVEL_MAX,
     nodes={each: Node(id=each, name=f"N{each}", addresses=("192.0.2.1",), port=1, up=True) for each in (1, 2)},
     groups={each: Group(id=each, name=each, owner=1, epoch=1, tenure=1, released=False) for each in ("sql", "data")},
     resources={

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from clussvc.global_update.updates import ResourcesStable, SetResourceProperties
@@ -31,7 +29,7 @@ def fails_over(bench: Bench) -> bool:
     return bool(bench.last.failover_requests)
 
 
-@pytest.mark.parametrize("mark", [0, 5], ids=["level 1", "level 2"])
+@pytest.mark.parametrize("mark", [0, 5], ids=["mark not applied yet", "marked"])
 @pytest.mark.parametrize("needs", [(), ("server",)])
 def test_a_resource_added_to_a_running_group_fails_alone(mark, needs):
     bench = running(one("server"))
@@ -98,14 +96,13 @@ def test_the_proof_is_reported_once():
     assert bench.last.stable == {}
 
 
-@pytest.mark.parametrize("level", [1, 2])
-def test_apply_marks_created_and_changed_resources_from_level_2(level):
+def test_apply_marks_created_and_changed_resources():
     world = three_nodes()
-    world.config = replace(world.config, level=level)
+    world.do(ResourcesStable(changes={APP: world.resource(APP).unproven}))
     world.do(resource("new", SQL), SetResourceProperties(resource=APP, private={"CommandLine": "a"}, because="itself"))
-    assert (bool(world.resource("new").unproven), world.resource(APP).unproven) == (level == 2, 0)
+    assert (bool(world.resource("new").unproven), world.resource(APP).unproven) == (True, 0)
     first = world.do(SetResourceProperties(resource=APP, private={"CommandLine": "b"})).resource(APP).unproven
     world.do(SetResourceProperties(resource=APP, private={"CommandLine": "c"}), ResourcesStable(changes={APP: first}))
     second = world.resource(APP).unproven
-    assert bool(second) == (level == 2)
+    assert second
     assert world.do(ResourcesStable(changes={APP: second})).resource(APP).unproven == 0

@@ -5,8 +5,6 @@ from __future__ import annotations
 import itertools
 from dataclasses import replace
 
-import pytest
-
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import with_instances
 from clussvc.global_update.result import with_resources
@@ -16,24 +14,18 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.progress import Operation, Stage, of_node
 from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.ids import RequestId
-from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resource_manager.known_types import known_types
-from clussvc.resources.types.catalogue import built_in_type
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL, cluster, group, resource
 
 NUMBERS = itertools.count(1)
-CLUSTER = replace(
-    cluster(
-        group("SQL", 1, 1, 3, 2),
-        group("WEB", 1),
-        group("BOUND", 1),
-        group("MAIL", 2),
-        resource("APP", "SQL"),
-        resource("SITE", "WEB"),
-        resource("DISK", "BOUND", possible_owners=(N1,)),
-    ),
-    level=1,
+CLUSTER = cluster(
+    group("SQL", 1, 1, 3, 2),
+    group("WEB", 1),
+    group("BOUND", 1),
+    group("MAIL", 2),
+    resource("APP", "SQL"),
+    resource("SITE", "WEB"),
+    resource("DISK", "BOUND", possible_owners=(N1,)),
 )
 
 
@@ -83,26 +75,18 @@ def test_group_moved_manually_after_a_drain_is_not_returned():
     assert (owners(after)["SQL"], owners(after)["WEB"]) == ("NODE2", "NODE1")
 
 
-def test_drain_at_level_0_moves_groups_without_recording_them():
-    old = replace(CLUSTER, level=0)
-    emptied = made(old, drain(old, old.nodes[N1]).update)
-    assert owners(emptied)["SQL"] == "NODE3" and emptied.nodes[N1].drained == ()
-    assert N3 in emptied.nodes
-
-
-@pytest.mark.parametrize(("level", "last_owner"), [(2, "NODE3"), (3, "NODE1")])
-def test_resume_succeeds_before_the_replica_is_in_sync_and_level_3_returns_the_primary_later(level, last_owner):
+def test_resume_succeeds_before_the_replica_is_in_sync_and_the_primary_returns_later():
     def in_sync(config, *nodes):
         return with_resources(config, [replace(config.resources["APP"], in_step=nodes)])
 
-    config = replace(CLUSTER, level=level)
+    config = CLUSTER
     emptied = in_sync(made(config, drain(config, config.nodes[N1]).update), N3)
     resumed = made(emptied, resume(emptied, emptied.nodes[N1]))
     assert (owners(resumed)["SQL"], owners(resumed)["WEB"]) == ("NODE3", "NODE1")
 
     caught_up = in_sync(resumed, N1, N3)
     after = made(caught_up, *plan(caught_up, now_ms=NOW_MS).updates)
-    assert (owners(after)["SQL"], after.nodes[N1].drained) == (last_owner, ())
+    assert (owners(after)["SQL"], after.nodes[N1].drained) == ("NODE1", ())
 
 
 def test_a_stop_failure_ends_the_wait_for_a_drain():
@@ -126,9 +110,7 @@ def test_a_read_address_returns_only_when_the_replica_on_its_node_is_online():
         group("Read", 1),
         resource("Reader", "Read", type="PostgreSQL Reader", **database),
     )
-    declarations = (built_in_type(name).info for name in ("PostgreSQL Copy", "PostgreSQL Reader"))
-    types = {info.name.casefold(): RegisteredType(declaration=info) for info in declarations}
-    config = with_instances(replace(config, level=3, types={**known_types(config), **types}))[0]
+    config = with_instances(config)[0]
     config = made(config, *plan(config, now_ms=NOW_MS).updates)
     config = made(config, drain(config, config.nodes[N1]).update)
 

@@ -6,6 +6,8 @@ from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.status import group_summary
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Node
+from clussvc.model.levels import LEVEL_MAX
+from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = {"addresses": ("192.0.2.1",), "port": 1, "up": True, "voter": True, "joining": False}
 NODES = {each: Node(id=each, name=f"N{each}", **NODE) for each in (1, 2, 3)}
@@ -13,7 +15,7 @@ SQL = Group(id="sql", name="SQL", owner=1, epoch=1, released=False, failover_del
 
 
 def config(group=SQL, nodes=NODES):
-    return Config(cluster="c", name="C", level=2, nodes=nodes, groups={"sql": group})
+    return Config(cluster="c", name="C", types=BUILT_IN_TYPES, level=LEVEL_MAX, nodes=nodes, groups={"sql": group})
 
 
 def test_status_and_the_late_move_name_the_wait():

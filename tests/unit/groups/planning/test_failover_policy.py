@@ -16,6 +16,7 @@ from clussvc.groups.planning.failover_policy import (
 )
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.model.config import Config, Move, failback_window_open, failovers_in_period
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.states import MoveCause
 from tests.unit.groups.samples import N1, N2, NOW_MS, SQL, cluster, group, node, resource
 
@@ -83,14 +84,16 @@ def test_failover_delay_is_measured_from_the_last_failover() -> None:
 
 @pytest.mark.parametrize(("offset_min", "hour"), [(0, 12), (60, 13), (-60, 11), (330, 17), (-765, 23), (12 * 60, 0)])
 def test_local_hour_applies_the_utc_offset(offset_min: int, hour: int) -> None:
-    assert hour == local_hour(Config(cluster=cluster().cluster, name="C", utc_offset_min=offset_min), NOW_MS)
+    assert hour == local_hour(
+        Config(cluster=cluster().cluster, name="C", level=LEVEL_MAX, utc_offset_min=offset_min), NOW_MS
+    )
 
 
 @pytest.mark.parametrize("offset_min", [0, 60, 330, -765])
 @pytest.mark.parametrize("start_h", [0, 11, 12, 13, 23])
 @pytest.mark.parametrize("late_ms", [0, 1, 59 * MINUTE_MS])
 def test_next_window_opening_is_within_the_next_day(offset_min: int, start_h: int, late_ms: int) -> None:
-    config = Config(cluster=cluster().cluster, name="C", utc_offset_min=offset_min)
+    config = Config(cluster=cluster().cluster, name="C", level=LEVEL_MAX, utc_offset_min=offset_min)
     sql = group("SQL", 2, failback_window_start_h=start_h, failback_window_end_h=(start_h + 2) % 24)
     now_ms = NOW_MS + late_ms
 
@@ -162,7 +165,7 @@ def test_no_failback_to_a_preferred_owner_that_is_not_a_possible_owner() -> None
     ],
 )
 def test_a_failback_window_follows_daylight_saving_time(now: str, end_h: int, opens: str) -> None:
-    config = Config(cluster=cluster().cluster, name="C", utc_offset_min=60, time_zone="Europe/Berlin")
+    config = Config(cluster=cluster().cluster, name="C", level=LEVEL_MAX, utc_offset_min=60, time_zone="Europe/Berlin")
     sql = group("SQL", 2, failback_window_start_h=2, failback_window_end_h=end_h)
 
     at_ms = next_opening_ms(config, sql, int(datetime.fromisoformat(f"{now}Z").timestamp()) * 1_000)

@@ -1,7 +1,5 @@
 """Maintenance mode lasts for its duration, regardless of the wall clocks."""
 
-from dataclasses import replace
-
 import pytest
 
 from clussvc.global_update.updates import SetMaintenanceMode
@@ -18,7 +16,7 @@ YEARS_MS = 3 * 365 * 86_400_000
 def duration_ms(asked_off_ms=0, off_ms=lambda now_ms: 0, restart_ms=None):
     """Return the real duration and the events of a 10-minute maintenance period, given two nodes' clock offsets."""
     world, timers, now_ms, events = World(), MaintenanceTimers(), 0, []
-    world.config = replace(CLUSTER, level=2)
+    world.config = CLUSTER
     world.do(SetMaintenanceMode(key="cluster", until_ms=NOW_MS + asked_off_ms + 10 * MINUTE_MS, left_ms=10 * MINUTE_MS))
     for _ in range(100):
         if restart_ms is not None and now_ms >= restart_ms:

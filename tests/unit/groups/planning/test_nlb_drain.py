@@ -47,11 +47,11 @@ def test_a_draining_host_stops_before_its_server_whatever_the_dependencies(farm_
     assert bench.last.released
 
 
-def farm(level: int) -> Config:
+def farm() -> Config:
     """Return a cluster in which a parallel group with a host and a server is online on all three nodes."""
     base = replace(group("FARM", None), group_type=PARALLEL_TYPE)
     config = cluster(base, replace(resource("LB", "FARM"), type=TYPE_NAME, private=PRIVATE), resource("Web", "FARM"))
-    config = with_instances(replace(config, level=level))[0]
+    config = with_instances(config)[0]
     config = made(config, drain(config, config.nodes[N1]).update)
     config = made(config, resume(config, config.nodes[N1]))
     online = {
@@ -65,9 +65,8 @@ def hosts(config: Config) -> set[int]:
     return {each.owned for each in config.groups.values() if each.instance_of is not None and each.owned is not None}
 
 
-@pytest.mark.parametrize("level", [0, 2])
-def test_drained_node_releases_its_host_until_resumed_except_the_last_host(level: int) -> None:
-    config = farm(level)
+def test_drained_node_releases_its_host_until_resumed_except_the_last_host() -> None:
+    config = farm()
     for node in (N3, N2):
         config = made(config, drain(config, config.nodes[node]).update)
     assert {N1} == hosts(config)
@@ -78,9 +77,8 @@ def test_drained_node_releases_its_host_until_resumed_except_the_last_host(level
     assert {N1, N3} == hosts(config)
 
 
-@pytest.mark.parametrize("level", [0, 2])
-def test_rules_follow_a_renamed_resource(level: int) -> None:
-    config = farm(level)
+def test_rules_follow_a_renamed_resource() -> None:
+    config = farm()
     with pytest.raises(Refused):
         rename_update(config, config.resource_named("Web"), "LB")
     config = made(config, rename_update(config, config.resource_named("Web"), "My Site"))
@@ -120,7 +118,7 @@ def changed(config: Config, name: str, **fields: object) -> Config:
 
 
 def test_a_host_learns_that_a_server_with_a_readiness_check_is_not_ready() -> None:
-    config = changed(farm(2), "Web#1", state=ResourceState.ONLINE_PENDING)
+    config = changed(farm(), "Web#1", state=ResourceState.ONLINE_PENDING)
     first, second = config.resource_named("LB#1"), config.resource_named("LB#2")
     assert "" == unready_reason(config, first)
 
@@ -133,7 +131,7 @@ def test_a_host_learns_that_a_server_with_a_readiness_check_is_not_ready() -> No
 
 def test_a_server_that_stops_being_ready_gets_no_clients_unless_none_is_ready() -> None:
     unready = {"private": {"ReadinessCheck": "tcp://localhost:80"}, "warnings": {NOT_READY: "it is not ready"}}
-    config = changed(farm(2), "Web#1", **unready)
+    config = changed(farm(), "Web#1", **unready)
     host = config.resource_named("LB#1")
 
     assert "'Web#1' is not ready" in unready_reason(config, host)

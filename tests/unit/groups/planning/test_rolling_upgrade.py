@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from clussvc.diagnostics.explain.rolling_upgrade import _version_key, next_steps
 from clussvc.groups.planning.drain import drain, resume
-from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from tests.unit.groups.planning.test_drain import CLUSTER, made
 from tests.unit.groups.samples import NOW_MS
 
@@ -24,7 +24,9 @@ def test_following_the_steps_upgrades_every_node():
                 versions_by_node[name] = {"runs": "0.10", "installed": "0.10"}
                 restarted.append(name)
     assert restarted[:3] == ["NODE2", "NODE1", "NODE3"]
-    assert next_steps(replace(config, level=1), versions_by_node, NOW_MS)[0].startswith("cluster upgrade finish")
+    assert next_steps(replace(config, level=LEVEL_MIN), versions_by_node, NOW_MS)[0].startswith(
+        "cluster upgrade finish"
+    )
     assert not next_steps(replace(config, level=LEVEL_MAX), versions_by_node, NOW_MS)
 
 
