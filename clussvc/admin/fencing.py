@@ -251,7 +251,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
             failures.append(f"{name}: it reported {node.name} as off, but {node.name} still sends heartbeats")
             continue
         because = f"fence device {name} powered it off at an administrator's request"
-        down = fenced_update(config, node, because, duration_ms)
+        down = fenced_update(node, because, duration_ms)
         return Fenced(node=node.name, level=name, update=down)
     failures += [f"{each.name}: it is disabled (Enabled=0)" for each in disabled_devices(config, node.id)]
     message = Message(

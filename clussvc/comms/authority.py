@@ -34,8 +34,8 @@ VALID_DAYS: Final = 3_652
 """Ten years from the day of issue."""
 
 VALID_FROM: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
-"""Start of every certificate's validity. This release ignores the dates (see :mod:`clussvc.tls`), but earlier releases
-and other programs check them, possibly against a clock with a dead battery.
+"""Start of every certificate's validity. The service ignores the dates (see :mod:`clussvc.tls`), but other programs
+check them, possibly against a clock with a dead battery.
 """
 
 EARLIEST: Final = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)

@@ -76,7 +76,7 @@ log = structlog.get_logger()
 
 
 def health_bits(action: SendHeartbeats) -> int:
-    """Encode the healthy flag and the fault for a heartbeat. Older releases leave these bits at zero."""
+    """Encode the healthy flag and the fault for a heartbeat."""
     return int(action.healthy) | FAULTS.index(action.fault) << 1
 
 

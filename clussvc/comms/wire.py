@@ -39,12 +39,12 @@ class FrameKind(IntEnum):
     """A message between nodes that are forcing quorum; see clussvc.setup.forced_start."""
     ADDRESSES = 10
     """An address announcement or its reply; see clussvc.service.workers.address_announcer. It uses a separate
-    connection, which releases before functional level 1 close.
+    connection.
     """
     NODE_QUERY = 11
     """A query about a node or its reply, also on a separate connection; see clussvc.service.queries.node_query."""
     CONNECTIONS = 12
-    """Part of a list of client connections or its reply, on a separate connection and only from functional level 2 on;
+    """Part of a list of client connections or its reply, on a separate connection;
     see clussvc.resource_manager.connections.replication.
     """
 

@@ -23,19 +23,16 @@ from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
 from clussvc.groups.planning.replanning import ReplanTrigger
 from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.fence_levels import is_fenced_when_lost
-from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes
+from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes, with_pending_fences
 from clussvc.membership.rate_limit import RateLimiter
 from clussvc.membership.regroup import end_waits
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
-from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.ids import RequestId
 from clussvc.model.states import NodePhase
 from clussvc.quorum.departure import is_shutting_down
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker
 from clussvc.quorum.virtual_voter import is_virtual_voter
-from clussvc.recovery.fencing import fencing_delay_ms
 
 MEMBER_CHANGE_PAUSE_MS = 500
 """Pause between attempts to add or remove a log member. A node that has just started may not be connected yet."""
@@ -87,10 +84,6 @@ class CoordinatorRole:
         """Record the result of a fence order."""
         self._fencing.record_result(event.ticket, off=event.off, detail=event.detail, now_ms=self._context.now_ms)
 
-    def committed(self, update: Update) -> None:
-        """Take note of an update that the log has accepted."""
-        self._fencing.committed(update)
-
     def step(self, until_ms: int) -> None:
         """Do the coordinator's work if this node is the leader. Other nodes only watch and may fence the leader.
 
@@ -125,7 +118,7 @@ class CoordinatorRole:
             self._replanning.planned(config, wait_ms=wait_ms, now_ms=context.now_ms)
         allows = self._health.links.allows_vote_change
         if updates := tuple(each for each in decided.updates if not isinstance(each, SetVoter) or allows(config, each)):
-            marked = self._fencing.with_pending_fences(config, context.table, updates, context.now_ms)
+            marked = with_pending_fences(config, context.table, updates, context.now_ms)
             context.propose("coordination", Batch(updates=marked))
         self._change_log_members(decided)
 
@@ -169,19 +162,7 @@ class CoordinatorRole:
         """Return the nodes that decide whether a silent node is down, and the silent nodes that are spared for now."""
         context, quorum = self._context, self._quorum.failure_quorum()
         spared = self._stall_grace.spared(config.nodes, context.table, context.timing, context.now_ms)
-        if config.fence_devices and config.level < STARTS_LEVEL:
-            # A coordinator of an earlier release would fence a node that is down although its groups wait.
-            late = context.table.unheard(context.timing.lease_ms // 2, context.now_ms)
-            spared = spared.union(each for each in late if self._delays_fencing(config, each))
         return replace(quorum, spared=spared) if spared else quorum
-
-    def _delays_fencing(self, config: Config, node: NodeId) -> bool:
-        """Return whether a silent node has fence devices, and all of its groups are still waiting for it."""
-        silent_ms, timing = self._context.table.silent_ms(node, self._context.now_ms), self._context.timing
-        if silent_ms is None or not is_fenced_when_lost(config, node):
-            return False
-        delay_ms = fencing_delay_ms(config, node)
-        return delay_ms > 0 and silent_ms < timing.down_after_ms() + delay_ms
 
     def _change_log_members(self, decided: Coordination) -> None:
         """Request each change of the log's members, and repeat the request after a pause until the log shows the

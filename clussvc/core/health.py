@@ -14,10 +14,8 @@ from clussvc.core.links import LinkSupervisor
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import NodeDown, ReportNodeFault
 from clussvc.groups.planning.indispensable import is_indispensable
-from clussvc.membership.heartbeat import NOTES_LEVEL
 from clussvc.membership.link_diagnosis import (
     SHOW_AFTER_MS,
     LinkDiagnosis,
@@ -133,14 +131,13 @@ class HealthSupervisor:
         context, quorum = self._context, self._quorum.settings
         if context.phase is not NodePhase.ASKING or not self.own.withdrawn:
             return False
-        needs_tie = context.config is not None and context.config.witness_open and self.own.probe.unwritable
-        if not needs_tie and all(heartbeat.level >= NOTES_LEVEL for heartbeat in self.links.matrix.heard.values()):
-            return False  # They can exclude this node by themselves.
+        config = context.config
+        if config is None or not (config.witness_open and self.own.probe.unwritable):
+            return False  # No tie has to be broken, so the other nodes can exclude this one by themselves.
         stuck = quorum.replicated and self.own.probe.stuck
         if context.leader.here and not stuck:
             return False
-        longest_ms = context.config.longest_lease_ms if context.config is not None else 0
-        return self.own.suppresses_heartbeats(quorum, context.timing, context.now_ms, longest_ms)
+        return self.own.suppresses_heartbeats(quorum, context.timing, context.now_ms, config.longest_lease_ms)
 
     def evaluate(self, resources: LocalResources) -> str:
         """Update this node's health. Return the reason if it must release its resources, otherwise an empty string."""
@@ -266,8 +263,8 @@ class HealthSupervisor:
 
     def _report(self, event: ReportNodeFault, *, as_follower: bool = False) -> None:
         context, config = self._context, self._context.config
-        is_allowed = config is not None and event.node in config.nodes and allowed_at_level(config, event)
-        if (context.leader.here or as_follower) and is_allowed and len(self._events) < EVENTS_MAX:
+        is_known = config is not None and event.node in config.nodes
+        if (context.leader.here or as_follower) and is_known and len(self._events) < EVENTS_MAX:
             self._events.append(event)
         else:
             context.log("node.trouble", f"{event.because}.", 0, Severity.WARNING)

@@ -6,7 +6,6 @@ from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import Batch, ReportNodeFault, SetClusterProperties
 from clussvc.membership.heartbeat_sender import HeartbeatPayload, HeartbeatSender
 from clussvc.membership.timing_trial import TimingTrial
@@ -97,5 +96,4 @@ class HeartbeatControl:
                 ReportNodeFault(node=context.node, because=reason),
                 SetClusterProperties(common={"TimingProfile": previous.setting}, quicker=quicker or previous.adaptive),
             )
-            allowed = tuple(each for each in updates if allowed_at_level(context.config, each))
-            context.propose("timing", Batch(updates=allowed))
+            context.propose("timing", Batch(updates=updates))

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.core.context import NodeContext
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportInterruption
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
@@ -37,9 +36,8 @@ class InterruptionReporter:
         interruption = Interruption(
             kind=kind, ended_ms=context.wall_ms, duration_ms=duration_ms, because=because, whole_cluster=whole_cluster
         )
-        update = ReportInterruption(node=context.node, interruption=interruption)
-        if allowed_at_level(context.config, update) and len(self._pending) < INTERRUPTIONS_MAX:
-            self._pending.append(update)
+        if len(self._pending) < INTERRUPTIONS_MAX:
+            self._pending.append(ReportInterruption(node=context.node, interruption=interruption))
 
     def report(self, config: Config) -> None:
         """Propose the oldest one until the log has answered it. The node must be a member."""

@@ -28,9 +28,6 @@ from clussvc.quorum.virtual_voter import voter_sets
 
 PADDING_INTERVAL_MS = 500
 
-OLD_REPORTS_MAX = 64
-"""Releases before functional level 2 drop a heartbeat that has more reports and notes."""
-
 
 class LinkSupervisor:
     """This node's view of the links between all nodes, and what it does about those that fail."""
@@ -178,8 +175,7 @@ class LinkSupervisor:
             if flags not in (0, NoteFlag.HEARTBEATS_IN):
                 notes.append(PeerNote(member.id, int(flags), member.incarnation))
         notes.sort(key=lambda note: (not note.flags & NoteFlag.WITHHELD, note.node not in links.alive))
-        room = NOTES_MAX if config.level >= 2 else min(NOTES_MAX, max(0, OLD_REPORTS_MAX - len(config.nodes)))
-        return tuple(notes[:room])
+        return tuple(notes[:NOTES_MAX])
 
     def _denied_by_coordinator(self, config: Config) -> Set[NodeId]:
         leader = self._context.leader

@@ -80,7 +80,6 @@ from clussvc.core.shutdown import STOP_REASON, StopSequence
 from clussvc.core.tie_fencing import TieFencing
 from clussvc.core.timing import TimingMonitor
 from clussvc.core.unfencing import Unfencing
-from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import CreateCluster
@@ -531,8 +530,6 @@ class NodeCore:
         if event.index > context.index:
             context.index = event.index
             self._apply_config(event.config)
-            if event.refusal is None:
-                self._coordinator.committed(event.proposal.update)
         self._conclude(context.proposals.answered(event.proposal.request, event.refusal, context.now_ms))
 
     def _installed(self, event: ConfigInstalled | QuorumChangeReceived) -> None:
@@ -636,10 +633,9 @@ class NodeCore:
         if refusal is not None:
             context.actions.append(Reply(request=event.request, refusal=refusal))
             return
-        author = author_at_level(context.config, event.author)
         context.actions.append(
             context.proposals.command(
-                event.request, event.update, author=author, now_ms=context.now_ms, wall_ms=context.wall_ms
+                event.request, event.update, author=event.author, now_ms=context.now_ms, wall_ms=context.wall_ms
             )
         )
 
@@ -704,7 +700,7 @@ class NodeCore:
         With ``suspend``, the groups are suspended instead where that is possible. With ``planned``, they have stopped.
         """
         context = self._context
-        suspend = suspend and self._resources.can_suspend and not context.admission.stop_wanted
+        suspend = suspend and not context.admission.stop_wanted
         scope = "the resources that need quorum" if self._resources.autonomy.held else "all its resources"
         action = "suspending or terminating" if suspend else "terminating"
         if planned:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from clussvc.core.context import NodeContext
 from clussvc.core.interruptions import InterruptionReporter
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportNodeOutage
 from clussvc.membership.heartbeat import Heartbeat
 from clussvc.model.config import Config
@@ -130,7 +129,7 @@ class OutageTracker:
         """Propose the report until the log has answered it. The node must be a member."""
         if self._ended is None:
             return
-        if self._request in config.recent or not allowed_at_level(config, self._ended[1]):
+        if self._request in config.recent:
             self._ended = self._request = None
         else:
             self._request = self._context.propose(PURPOSE, self._ended[1], request=self._request)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from clussvc.core.actions import PeerAddress, PingNetworks, SendQuorumChange, SetPeers
 from clussvc.core.context import NodeContext
 from clussvc.core.events import InterfacesChanged, PeerMoved
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportInterfaces
 from clussvc.membership.interface_reports import InterfaceReporter
 from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
@@ -183,10 +181,15 @@ class PeerNetwork:
         silent_ms = min((each for each in silences_ms if each is not None), default=0)
         view = self._interfaces.pending_report(config, self._reachable_peers, context.now_ms, silent_ms=silent_ms)
         if view is not None:
-            update = ReportInterfaces(node=context.node, incarnation=context.admission.incarnation, interfaces=view)
             silent_ms, restored_ms = self._interfaces.delays_ms(config, view, context.now_ms)
-            dated = replace(update, silent_ms=silent_ms, restored_ms=restored_ms)
-            context.propose("interfaces", dated if allowed_at_level(config, dated) else update)
+            update = ReportInterfaces(
+                node=context.node,
+                incarnation=context.admission.incarnation,
+                interfaces=view,
+                silent_ms=silent_ms,
+                restored_ms=restored_ms,
+            )
+            context.propose("interfaces", update)
 
     def _reachable_peers(self) -> set[NodeId]:
         context = self._context

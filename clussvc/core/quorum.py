@@ -9,7 +9,6 @@ from dataclasses import replace
 
 from clussvc.core.actions import ReleaseQuorumDisk, SeekQuorumDisk, UseQuorum, UseWitnessDecision, WatchWitness
 from clussvc.core.context import NodeContext
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportNodeFault
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.links.matrix import LinkMatrix
@@ -239,8 +238,7 @@ class QuorumState:
             return
         text = f"The quorum disk was replaced or restored while {context.name} owned it, and has been rewritten"
         context.log("quorum.disk-rewritten", f"{text}.", 0, Severity.WARNING)
-        if allowed_at_level(context.config, update := ReportNodeFault(node=context.node, because=text)):
-            context.propose("disk rewritten", update)
+        context.propose("disk rewritten", ReportNodeFault(node=context.node, because=text))
 
     def manage_disk(self, *, holds_nothing: bool, client_networks: int, links: LinkMatrix) -> None:
         """Seek or release the quorum disk; see :mod:`clussvc.quorum.disk_ownership`."""

@@ -10,8 +10,6 @@ from clussvc.core.actions import FenceSelf, LogRecord
 from clussvc.core.autonomy import Autonomy
 from clussvc.core.context import NodeContext
 from clussvc.core.events import MonitorReported, ResourcesReported
-from clussvc.global_update.apply.suspension import overlap_record
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.notice_queue import NoticeQueue
 from clussvc.global_update.updates import (
     Batch,
@@ -32,7 +30,6 @@ from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, LEFTOVERS, OverlapTracker
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX, OwnedGroups
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
-from clussvc.groups.owner.suspension import SUSPENSION_LEVEL
 from clussvc.groups.owner.suspension_queue import SuspensionQueue
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId, ResourceId
@@ -146,7 +143,7 @@ class LocalResources:
         self.groups = self.groups.successor()
         self.suspended.recheck()
         self._lease_until_ms = None
-        self._queue_overlaps(config)
+        self._overlaps.extend(self._releases.take(config))
         self.apply_config(config)
 
     def apply_config(self, config: Config) -> None:
@@ -190,12 +187,6 @@ class LocalResources:
             context.actions += self.monitors.terminate_everything(reason, self.suspended.kept)
         else:
             self.terminate_everything(reason)
-
-    @property
-    def can_suspend(self) -> bool:
-        """Whether the functional level allows suspensions."""
-        config = self._context.config
-        return config is not None and config.level >= SUSPENSION_LEVEL
 
     def terminate_everything(self, reason: str) -> None:
         """Have the monitors terminate everything, including suspended groups."""
@@ -249,14 +240,6 @@ class LocalResources:
     def _expect_release(self, due_ms: int, cause: str) -> None:
         for running in (*self.groups.suspensions(cause, self._context.now_ms), *self.suspended.resuming()):
             self._releases.expect(running.group, (held.monitor for held in running.held.values()), due_ms, cause)
-
-    def _queue_overlaps(self, config: Config) -> None:
-        """Queue the overlaps for the event history. Below its functional level, only the service log gets them."""
-        context, overlaps = self._context, self._releases.take(config)
-        if allowed_at_level(config, ReportOverlaps(node=context.node, overlaps=())):
-            self._overlaps.extend(overlaps)
-        else:
-            context.actions += [LogRecord(record=overlap_record(config, each, context.name)) for each in overlaps]
 
     # --- monitors ---------------------------------------------------------------------------------------------------
 
@@ -567,7 +550,7 @@ class LocalResources:
             elif not context.proposals.is_busy(purpose):
                 change = self._properties.next(resource)
                 update: Update
-                if config.level and is_checkpoint(change.name, resource):
+                if is_checkpoint(change.name, resource):
                     update = SaveCheckpoint(checkpoint=change.name, node=context.node, content=str(change.value))
                 else:
                     because = f"the resource itself set it on {context.name}"
@@ -580,11 +563,10 @@ class LocalResources:
         context = self._context
         for resource, update, request in self._sync_sets.pending_updates(config):
             purpose = f"copies {resource}"
-            if not context.proposals.is_busy(purpose) and allowed_at_level(config, update):
+            if not context.proposals.is_busy(purpose):
                 self._sync_sets.proposed(resource, context.propose(purpose, update, request=request))
         for status in self._sync_sets.status_updates(config):
-            if allowed_at_level(config, status):
-                context.propose(f"standings {status.resource}", status)
+            context.propose(f"standings {status.resource}", status)
 
     # --- answers from the log ---------------------------------------------------------------------------------------
 

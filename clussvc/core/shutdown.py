@@ -17,7 +17,6 @@ from clussvc.core.actions import FenceSelf, LogRecord, StopService
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.stops import kill_record
 from clussvc.global_update.updates import NodeDown, ReportStops, StopNode
 from clussvc.groups.owner.handover import awaits_remote_stop, groups_to_stop, shutdown_reason
@@ -175,9 +174,8 @@ class StopSequence:
         self._gave_up = bool(running)
         records = (kill_record(config, resource, context.node, reason) for resource in running)
         context.actions += [LogRecord(record=record) for record in records if record is not None]
-        report = ReportStops(node=context.node, killed=dict.fromkeys(running, reason))
-        if running and allowed_at_level(config, report):
-            context.propose("kills", report)
+        if running:
+            context.propose("kills", ReportStops(node=context.node, killed=dict.fromkeys(running, reason)))
 
     def _is_awaited(self, config: Config) -> bool:
         """Return whether this stopping node must stay a member: for its own groups, for its vote, or in a shutdown."""
@@ -258,8 +256,7 @@ class StopSequence:
             node=context.node,
             incarnation=context.admission.incarnation,
             voters_version=config.voters_version,
-            # Below level 2, only the usual reason marks a clean stop.
-            because=because if config.level >= 2 else HANDED_OVER,
+            because=because,
             stopped=True,
         )
         context.propose("farewell", down)

@@ -11,7 +11,6 @@ from typing import Final
 from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
 from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby, slow_group_without_wait
 from clussvc.membership.adaptive.delays import Delay
@@ -33,7 +32,6 @@ from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.membership.round_trips import round_trip_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.reports import Severity
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
 from clussvc.model.states import HealthFault, NodePhase
 
@@ -250,14 +248,10 @@ class TimingMonitor:
         if stall is None:
             return
         request = RequestId(f"n{context.node}-{context.boot}-stall-{stall.at_ms}")
-        message = describe_stall(context.name, stall, level=config.level)
-        update = ReportStall(node=context.node, message=message)
-        if not allowed_at_level(config, update):
-            context.log("node.stalled", message, 0, Severity.WARNING)
-            self.stalls.pending = None
-        elif request in config.recent:
+        if request in config.recent:
             self.stalls.pending = None
         elif context.phase is NodePhase.MEMBER:
+            update = ReportStall(node=context.node, message=describe_stall(context.name, stall))
             context.propose("stall", update, request=request)
 
     def _keep_log_working(self, needed_ms: int) -> None:

@@ -11,7 +11,6 @@ from clussvc.core.actions import UnfenceSelf
 from clussvc.core.context import NodeContext
 from clussvc.core.events import UnfenceFinished
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportUnfencing
 from clussvc.membership.fencing import REASON_LENGTH_MAX, RETRY_MS
 from clussvc.model.config import Config, FenceDevice
@@ -56,8 +55,7 @@ class Unfencing:
         member = context.member
         if member is not None and member.unfence_failure != self.failure:
             report = ReportUnfencing(node=member.id, incarnation=member.incarnation, failure=self.failure)
-            if allowed_at_level(config, report):
-                context.propose("unfencing", report)
+            context.propose("unfencing", report)
 
     def _follow_devices(self, config: Config) -> None:
         """Unfence again when this node's devices change. A new device may need a registration before it can fence."""

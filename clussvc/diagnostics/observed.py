@@ -43,7 +43,7 @@ def is_current(view: LiveView) -> bool:
 
 
 def was_stopped(node: Node) -> bool:
-    """Return whether a node is down after a clean stop. Below functional level 2, only the reason shows that."""
+    """Return whether a node is down after a clean stop. In a converted configuration, only the reason may show that."""
     return not node.up and (node.stopped or is_clean_stop(node.down_because))
 
 

@@ -18,7 +18,6 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import bare_reason
-from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.recovery import fencing
 from clussvc.recovery.outage import ExpectedOutage
@@ -137,8 +136,7 @@ class Loss:
 
     def _wait_and_fencing_ms(self, group: Group, node: NodeId) -> tuple[int, int]:
         config = self._config
-        is_common = config.level < STARTS_LEVEL and bool(fence_levels(config, node))
-        if not is_common and not fencing.failover_awaits_fence(config, node):
+        if not fencing.failover_awaits_fence(config, node):
             wait_ms = self._waits.of(group).duration_ms
             if not exposed_resources(config, group):
                 return wait_ms, 0
@@ -150,9 +148,6 @@ class Loss:
 
     def _unknowns(self, group: Group, node: NodeId) -> Iterator[str]:
         config = self._config
-        if config.level < STARTS_LEVEL:
-            yield f"starts are recorded only from functional level {STARTS_LEVEL} on"
-            return
         for resource in unchecked_programs(config, group):
             yield f"{resource.name} was started without a readiness check, so the cluster cannot know when it serves"
         for resource in unmeasured_resources(config, group):

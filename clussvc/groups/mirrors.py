@@ -14,7 +14,7 @@ _RUNNING = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
 
 def mirror_view(config: Config, resource: Resource) -> MirrorView | None:
     """Return the view for a replica whose primary compares its copies itself, and None for any other resource."""
-    disk = primary_resource_of(config, resource) if config.level >= 2 else None
+    disk = primary_resource_of(config, resource)
     if disk is None or not has_capability(config, disk, Capability.COMPARES_COPIES):
         return None
     owner = config.groups[disk.group].owned if disk.state is ResourceState.ONLINE else None

@@ -51,8 +51,6 @@ def is_program(config: Config, resource: Resource) -> bool:
 
 def all_preparations(config: Config) -> Iterator[Preparation]:
     """Yield the preparation of each resource and instance that has one. Only deployed groups pull images."""
-    if config.level < HOOKS_LEVEL:
-        return
     for resource in config.resources.values():
         if not (PREPARE_COMMAND in resource.private or IMAGE in resource.private or resource.pinned):
             continue

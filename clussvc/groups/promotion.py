@@ -169,7 +169,7 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
     promotion score.
     """
     reasons: dict[NodeId, str] = {}
-    for leadership in resources if config.types else ():
+    for leadership in resources:
         replicas = replicas_of(config, leadership)
         if not replicas:
             continue

@@ -120,7 +120,7 @@ def providers_of(
 
 def with_short_ttl(config: Config, resource: Resource, defaults: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the defaults of a resource's properties, with a short TTL for a name whose address can change."""
-    if not has_capability(config, resource, Capability.PUBLISHES_ADDRESSES) or config.level < 2:
+    if not has_capability(config, resource, Capability.PUBLISHES_ADDRESSES):
         return defaults
     closure = providers_closure(graph_of(config.resources_of(resource.group)), (resource.id,))
     below = (config.resources[key] for key in closure)

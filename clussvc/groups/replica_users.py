@@ -53,7 +53,7 @@ def readers_of(config: Config, replicated: ResourceId) -> list[Resource]:
 
 def reads_delayed_replica(config: Config, resource: Resource, node: NodeId) -> bool:
     """Return whether the resource is a reader whose replica on that node is delayed."""
-    replicas = replicas_used_by(config, resource) if is_reader(config, resource) and config.level >= 2 else []
+    replicas = replicas_used_by(config, resource) if is_reader(config, resource) else []
     return any(NodeOptions.of(each.private, config.node_name(node)).delay_s for each in replicas[:1])
 
 

@@ -6,7 +6,7 @@
 - A replica that may have lost acknowledged commits in a restart is not promoted until it has caught up.
 - Without a record of the newest data, all replicas are compared first (:mod:`.data_comparison`).
 
-A replica without a report, such as one on a node of release 0.3.0, is not restricted.
+A replica without a report is not restricted.
 """
 
 from __future__ import annotations

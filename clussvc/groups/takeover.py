@@ -24,7 +24,6 @@ from clussvc.model.states import MoveCause, ResourceState
 from clussvc.replication.rules.sync_set import last_primary
 from clussvc.replication.rules.takeover import MOUNT_MISSING, delay_key
 
-CANCEL_LEVEL: Final = 4
 _OPTIONAL: Final = (MoveCause.ADMIN, MoveCause.FAILBACK)
 
 
@@ -77,7 +76,7 @@ def _targets(config: Config, primary: Resource) -> list[NodeId]:
     """Return the nodes to which an optional move of the running primary may lead."""
     group = config.groups[primary.group]
     move = group.move
-    if config.level < CANCEL_LEVEL or move is None or move.cause not in _OPTIONAL or group.owned is None:
+    if move is None or move.cause not in _OPTIONAL or group.owned is None:
         return []
     if primary.state is not ResourceState.ONLINE or not primary.persistent_state or config.nodes[group.owned].stopping:
         return []

@@ -8,14 +8,14 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from clussvc.groups.owner.serving import needed_by_clients
 from clussvc.model.config import Config, Resource
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.connections.settings import LEVEL, resets_connections
+from clussvc.resource_manager.connections.settings import resets_connections
 from clussvc.resource_manager.connections.tracker import TrackedAddress
 
 
 def tracked_addresses(config: Config) -> dict[IPv4Address | IPv6Address, TrackedAddress]:
     """Return them by address. Those of parallel groups are left out, because they do not fail over."""
     found = {}
-    for resource in config.resources.values() if config.level >= LEVEL else ():
+    for resource in config.resources.values():
         is_tracked = resets_connections(config, resource) and resource.instance_of is None
         if is_tracked and not config.groups[resource.group].parallel:
             # A resource may be created before it has an address.

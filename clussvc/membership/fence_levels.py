@@ -96,7 +96,7 @@ def order_questions(config: Config) -> Iterator[tuple[str, str]]:
                 continue
             warning = (
                 f"Fence devices {names} have the same Order ({level[0].order}), so all of them must succeed to fence"
-                f" {node.name}. Up to release 0.2.0, one was enough."
+                f" {node.name}."
             )
             remedy = (
                 "If they are fallbacks, give each its own Order with 'cluster fence set NAME Order=N'. If all are"

@@ -9,8 +9,7 @@ By default the node is declared down for its silence (rule R3), and its fence st
 unprotected disks wait for it (:mod:`clussvc.resource_manager.unprotected_disks`).
 If the administrator makes fencing required, the node stays up until it is fenced (rule R1).
 
-From functional level 3 on, a pending fence is in the configuration. Below it, only the coordinator that declared the
-node down knows of it. No status shows it there, so each level is tried only once.
+A pending fence is in the configuration, so the next coordinator continues it.
 
 A level with a disabled device is skipped as a whole, because the other devices alone would leave the node powered.
 Disabling devices does not lift required fencing: a node without a usable level then waits for an administrator.
@@ -33,11 +32,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import (
-    Batch,
     CancelFencing,
-    ConfirmNodeDown,
     FencingFailed,
     NodeDown,
     NodeFenced,
@@ -93,10 +89,9 @@ class FenceOrder:
     """Whether the order is to gain quorum. It then needs none, but only a device that cuts the power may be used."""
 
 
-def fenced_update(config: Config, member: Node, because: str, duration_ms: int) -> NodeFenced:
-    """Return the update for a fenced incarnation, with the device's duration if the functional level stores it."""
-    update = NodeFenced(node=member.id, incarnation=member.incarnation, because=because, duration_ms=duration_ms)
-    return update if allowed_at_level(config, update) else replace(update, duration_ms=0)
+def fenced_update(member: Node, because: str, duration_ms: int) -> NodeFenced:
+    """Return the update for a fenced incarnation."""
+    return NodeFenced(node=member.id, incarnation=member.incarnation, because=because, duration_ms=duration_ms)
 
 
 def runs_nothing(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
@@ -107,6 +102,24 @@ def runs_nothing(config: Config, table: HeartbeatTable, member: Node, now_ms: in
     # An old heartbeat may be the request that this very incarnation was admitted for.
     has_ended = (heartbeat.boot, heartbeat.incarnation) >= (member.boot, member.incarnation)
     return has_ended or table.unheard_ms(member.id, now_ms) <= config.timing.lease_ms
+
+
+def _may_run(member: Node) -> bool:
+    """Return whether a node is up, or its fence is pending."""
+    return member.up or member.fence_pending
+
+
+def with_pending_fences(
+    config: Config, table: HeartbeatTable, updates: Sequence[Update], now_ms: int
+) -> tuple[Update, ...]:
+    """Return the coordinator's updates, with a pending fence for each node that goes down and may run resources."""
+    result = list(updates)
+    for position, update in enumerate(updates):
+        if not isinstance(update, NodeDown) or not fence_levels(config, update.node):
+            continue
+        if not runs_nothing(config, table, config.nodes[update.node], now_ms):
+            result[position] = replace(update, fence=True)
+    return tuple(result)
 
 
 def with_doubt(config: Config, table: HeartbeatTable, down: NodeDown, now_ms: int) -> NodeDown:
@@ -165,8 +178,6 @@ class FenceCoordinator:
         self._in_progress: dict[int, tuple[FenceDevice, int, int]] = {}
         """Orders by ticket: the slowest device, until when its node is not admitted, and the lease length."""
         self._failure_quorum = FailureQuorum(voters=frozenset())
-        self._pending: dict[NodeId, int] = {}
-        """Below functional level 3, the incarnations that this node has declared down and has yet to fence."""
         self._cancelled: list[CancelFencing] = []
         self._without_quorum_ms: int | None = None
         """When this node last had no quorum."""
@@ -181,35 +192,9 @@ class FenceCoordinator:
         self.reset()
         self._without_quorum_ms = now_ms
 
-    def with_pending_fences(
-        self, config: Config, table: HeartbeatTable, updates: Sequence[Update], now_ms: int
-    ) -> tuple[Update, ...]:
-        """Return the coordinator's updates, with a pending fence for each node that goes down and may run resources."""
-        result = list(updates)
-        for position, update in enumerate(updates):
-            if not isinstance(update, NodeDown) or not fence_levels(config, update.node):
-                continue
-            if runs_nothing(config, table, config.nodes[update.node], now_ms):
-                continue
-            marked = replace(update, fence=True)
-            if allowed_at_level(config, marked):
-                result[position] = marked
-            else:
-                self._pending[update.node] = update.incarnation
-        return tuple(result)
-
-    def committed(self, update: Update) -> None:
-        """Forget a pending fence that is not in the configuration, if this log entry makes it unnecessary."""
-        match update:
-            case Batch() if self._pending:
-                for part in update.updates:
-                    self.committed(part)
-            case NodeFenced() | ConfirmNodeDown() | NodeDown(stopped=True):
-                self._pending.pop(update.node, None)
-
     def is_idle(self, config: Config, table: HeartbeatTable, *, node: NodeId, leads: bool, now_ms: int) -> bool:
         """Return True only if :meth:`step` has nothing to do. Silence matters only if this node ``leads``."""
-        if self._attempts or self._releasing or self._pending:
+        if self._attempts or self._releasing:
             return False
         suspects = table.suspects(config.timing.lease_ms, now_ms) if leads else ()
         for member in config.nodes.values():
@@ -306,8 +291,8 @@ class FenceCoordinator:
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
                 because = f"fence device {attempt.device} powered it off because {attempt.reason}"
                 fenced = replace(member, incarnation=attempt.incarnation)
-                found.append(fenced_update(config, fenced, because, attempt.off_ms - attempt.ordered_ms))
-            elif attempt.reported_failure not in ("", member.fence_failure) and (member.up or member.fence_pending):
+                found.append(fenced_update(fenced, because, attempt.off_ms - attempt.ordered_ms))
+            elif attempt.reported_failure not in ("", member.fence_failure) and _may_run(member):
                 found.append(
                     FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.reported_failure)
                 )
@@ -315,29 +300,22 @@ class FenceCoordinator:
 
     # --- helpers ------------------------------------------------------------------------------------------------------
 
-    def _may_run(self, member: Node) -> bool:
-        """Return whether a node is up, or its fence is pending."""
-        return member.up or member.fence_pending or self._pending.get(member.id) == member.incarnation
-
     def _targets(self, config: Config, node: NodeId, coordinator: NodeId | None) -> dict[NodeId, Node]:
         """Return the nodes that ``node`` may fence.
 
         The coordinator may fence all others. The first other member may fence the coordinator.
         """
         if node == coordinator:
-            return {key: member for key, member in config.nodes.items() if key != node and self._may_run(member)}
+            return {key: member for key, member in config.nodes.items() if key != node and _may_run(member)}
         up = [member for member in config.nodes.values() if member.up]
         first = min((member.id for member in up if member.id != coordinator), default=None)
         return {member.id: member for member in up if member.id == coordinator and node == first}
 
     def _forget_obsolete(self, config: Config, targets: Mapping[NodeId, Node], *, leads: bool) -> None:
         """Drop the state for incarnations that need no fence, or that another node is now responsible for."""
-        for node, incarnation in list(self._pending.items()):
-            if not (leads and node in targets and targets[node].incarnation == incarnation):
-                del self._pending[node]
         for node, attempt in list(self._attempts.items()):
             member = config.nodes.get(node)
-            is_current = member is not None and self._may_run(member) and member.incarnation == attempt.incarnation
+            is_current = member is not None and _may_run(member) and member.incarnation == attempt.incarnation
             if not is_current or not (node in targets or attempt.awaits_result):
                 del self._attempts[node]
         for node in self._releasing.keys() - targets.keys():
@@ -345,7 +323,6 @@ class FenceCoordinator:
 
     def _cancel(self, member: Node) -> None:
         self._attempts.pop(member.id, None)
-        self._pending.pop(member.id, None)
         if member.fence_pending:
             self._cancelled.append(CancelFencing(node=member.id, incarnation=member.incarnation))
 
@@ -403,7 +380,6 @@ class FenceCoordinator:
             failures = "; ".join([*attempt.failures, *disabled]) or "it no longer has a fence device"
             attempt.reported_failure = failures[:REASON_LENGTH_MAX]
             attempt.retry_ms = now_ms + RETRY_MS
-            self._pending.pop(member.id, None)
             return None
         self._ticket += 1
         level = left[0]

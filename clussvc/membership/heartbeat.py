@@ -98,7 +98,7 @@ class NoteFlag(IntFlag):
 
 
 class PeerNote(NamedTuple):
-    """A heartbeat's note on one other node. A healthy cluster sends none, and releases before 0.4.0 ignore them."""
+    """A heartbeat's note on one other node. A healthy cluster sends none."""
 
     node: NodeId
     flags: int
@@ -106,8 +106,8 @@ class PeerNote(NamedTuple):
 
 
 NOTES_MAX = 32
-NOTES_LEVEL = 3
-"""A release that supports this functional level sends and obeys notes, whatever the level of the cluster is."""
+LEVEL_IN_FLAGS_MAX = 3
+"""The highest level that fits into the flags of a heartbeat; see ``heartbeat_core.h``."""
 
 
 @hot_value
@@ -128,14 +128,12 @@ class Heartbeat:
     grants: bool = False
     """Whether the sender owned the quorum disk when it sent this. With a quorum disk, no other node grants leases."""
     healthy: bool = False
-    """Whether the sender's log has a leader and its disk is writable; see :mod:`clussvc.membership.node_health`. Older
-    releases never set it.
-    """
+    """Whether the sender's log has a leader and its disk is writable; see :mod:`clussvc.membership.node_health`."""
     fault: HealthFault = HealthFault.NONE
     level: int = 0
     """The highest functional level that the sender's release supports; see :mod:`clussvc.model.levels`.
 
-    It is at most 3 until the sender has seen that all its peers run 0.3.0 or later.
+    It is at most ``LEVEL_IN_FLAGS_MAX`` until the sender has heard all its peers. A last will announces 0.
     """
     notes: tuple[PeerNote, ...] = ()
 

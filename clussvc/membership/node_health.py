@@ -17,8 +17,7 @@ and R3). So the node itself must notice the fault, stop its resources and stay o
 *healthy* flag: the sender's log has a leader and its disk is writable. A node withdraws only if a majority of the
 voters, not counting itself, is healthy and mutually reachable. With a quorum disk its owner suffices, and with a
 witness half of the voters. So if several nodes share a fault, as many stay as are needed. A cluster without a leader
-loses nothing, and neither does a stalled cluster whose other nodes run a release without the flag. A node of such a
-release counts as healthy if its log index is ahead of this node's.
+loses nothing. A node that reports no fault also counts as healthy if its log index is ahead of this node's.
 
 **Timing.** After one second (``report_after_ms``) a fault is reported in heartbeats, and the coordinator assigns the
 node nothing new. After five seconds (``withdraw_after_ms``), longer than a reconnect or an election, the node
@@ -27,8 +26,8 @@ busy disk, is not a fault.
 
 **Withdrawing** ends the incarnation in the usual way (rule R2): all resources are terminated within the release budget.
 The node must then be declared down although it is still reachable. Its heartbeats state that it runs nothing, which a
-coordinator that receives them accepts. One that does not receive them excludes the node. An older release cannot do
-that, and a tie-breaker acts only on silence, so in those cases the node suppresses its heartbeats shortly afterwards.
+coordinator that receives them accepts. One that does not receive them excludes the node. A tie-breaker acts only
+on silence, so where one has to decide, the node suppresses its heartbeats shortly afterwards.
 
 Suppression alternates with normal sending, because there may have been no coordinator in the meantime, and because the
 log only adds reachable nodes. The log leader keeps sending, since the log needs it, and proposes its own NodeDown. So

@@ -4,7 +4,7 @@ A node's addresses come from its node configuration file, and its peers get them
 is changed, the peers send to the old addresses. The node receives nothing, so it is not a member and cannot update the
 log. It therefore announces its addresses to each peer over a separate connection
 (:mod:`clussvc.service.workers.address_announcer`). The peers trust its certificate and use the new addresses. Once it
-is a member, the node records them in the log for the nodes that are down. That requires functional level 1.
+is a member, the node records them in the log for the nodes that are down.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class PeerAddresses:
         """Return the update that records this node's endpoint, if needed. After a refusal, wait until the networks
         change.
         """
-        if config.level < 1 or self._endpoint is None or not self.differs_from_config(config):
+        if self._endpoint is None or not self.differs_from_config(config):
             return None
         if self._refused and self._refused == _networks(config):
             return None

@@ -21,19 +21,18 @@ from clussvc.compat.reasons import EXCLUDED
 from clussvc.global_update.apply.members import down_voters_needed
 from clussvc.global_update.updates import ClearQuarantine, EndWaits, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
 from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.fence_levels import is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.outages.node import STOPPED_EARLIER
 from clussvc.model.quorum import slowest_silence_ms
-from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.departure import is_shutting_down
 from clussvc.quorum.non_voters import unwanted_voters
-from clussvc.quorum.ranking import RANKING_LEVEL, vote_rank
+from clussvc.quorum.ranking import vote_rank
 from clussvc.recovery.waits import waits_in
 
 FORMATION_GRACE_MS = 3_000
@@ -88,8 +87,6 @@ def declare_down(
 
 def _with_waits(config: Config, down: NodeDown) -> NodeDown:
     """Let the groups of a silent node wait for it."""
-    if config.level < STARTS_LEVEL and is_fenced_when_lost(config, down.node):
-        return down  # They have waited before it was declared down.
     waits_ms = waits_in(config).measured_on(down.node)
     has_delay = any(group.failover_delay_s not in (0, MEASURED_DELAY) for group in config.groups_owned_by(down.node))
     return replace(down, silent=has_delay or bool(waits_ms), waits_ms=waits_ms)
@@ -106,7 +103,7 @@ def end_waits(config: Config, table: HeartbeatTable) -> list[EndWaits]:
     """Return an EndWaits for each awaited node that has since turned out to be gone."""
     down = (member for member in config.nodes.values() if not member.up and not member.stopped)
     gone = [member for member in down if _is_gone(table, member)]
-    if not gone or config.level < STARTS_LEVEL:
+    if not gone:
         return []
     awaited = {group.owner for group in config.groups.values() if group.awaits_owner}
     return [EndWaits(node=member.id, incarnation=member.incarnation) for member in gone if member.id in awaited]
@@ -202,7 +199,6 @@ def level_blocker(config: Config, table: HeartbeatTable, level: int, *, node: No
         if heartbeat is None or silent_ms is None or silent_ms > config.timing.lease_ms or not member.up:
             return f"{member.name} is not up, so its release is unknown; start it or evict it first"
         supported[member.name] = heartbeat.level
-    # Name the oldest node: beside a release before 0.3.0, the others announce at most level 3.
     oldest = min(supported, key=lambda name: supported[name])
     if supported[oldest] < level:
         return f"{oldest} runs a release that supports only level {supported[oldest]}; upgrade it first"
@@ -402,8 +398,7 @@ def _dynamic_change(config: Config, candidates: list[NodeId], coordinator: NodeI
     if even_allowed or not all(voter.up for voter in voters):
         return None
     if len(voters) % 2 == 0:
-        keeps = coordinator if config.level >= RANKING_LEVEL else None
-        lowest = min(config.voters, key=lambda each: (vote_rank(config, each), each == keeps, -each))
+        lowest = min(config.voters, key=lambda each: (vote_rank(config, each), each == coordinator, -each))
         return SetVoter(node=lowest, voter=False, voters_version=version)
     if candidates and any(vote_rank(config, candidates[0]) > vote_rank(config, each.id) for each in voters):
         return SetVoter(node=candidates[0], voter=True, voters_version=version)

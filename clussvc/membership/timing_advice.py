@@ -10,8 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.membership.adaptive.policy import MARGIN
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.settings import CLOUD, FAST, LAN, LEASE_MS_RANGE, RELEASED_PROFILES, VM, WAN, Timing
+from clussvc.model.settings import CLOUD, FAST, LAN, LEASE_MS_RANGE, VM, WAN, Timing
 
 CANDIDATES = (FAST, LAN, VM, WAN, CLOUD)
 """Fastest first. ``loopback`` is only for tests and demos, and is never recommended."""
@@ -52,9 +51,9 @@ class ProfileAdvice:
     because: str
 
 
-def advise(measured: TimingMeasured, level: int = LEVEL_MAX) -> tuple[ProfileAdvice, ...]:
-    """Assess each profile that the functional level offers, fastest first. The first that fits is recommended."""
-    return tuple(_advice(each, measured) for each in CANDIDATES if level >= 2 or each.profile in RELEASED_PROFILES)
+def advise(measured: TimingMeasured) -> tuple[ProfileAdvice, ...]:
+    """Assess each profile, fastest first. The first that fits is recommended."""
+    return tuple(_advice(each, measured) for each in CANDIDATES)
 
 
 def recommended_lease_ms(measured: TimingMeasured) -> int:

@@ -25,8 +25,9 @@ from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.connections import connection_families
 from clussvc.metrics.event_counts import EventCounts
+from clussvc.metrics.farms import observed_farm_families
 from clussvc.metrics.health import can_act
-from clussvc.metrics.nlb import HostStatuses, farm_families, host_families
+from clussvc.metrics.nlb import HostStatuses, host_families
 from clussvc.metrics.packages import exporter_families, published_families
 from clussvc.metrics.replication import replication_families
 from clussvc.metrics.status import health_families
@@ -75,13 +76,7 @@ def _built_in(data: MetricsInput) -> Iterator[Metric]:
     yield from health_families(data.assessment)
     yield from replication_families(data.assessment, known=can_act(data.view))
     yield from connection_families(data.config.name, data.connections)
-    if data.config.level >= 4:
-        # A running release 0.4.0 loads this module late, and lacks what that one imports.
-        from clussvc.metrics.farms import observed_farm_families
-
-        yield from observed_farm_families(data.config, data.view, is_current=can_act(data.view))
-    else:
-        yield from farm_families(data.config, known=can_act(data.view))
+    yield from observed_farm_families(data.config, data.view, is_current=can_act(data.view))
     yield from host_families(data.config.name, data.balancers)
 
 

@@ -1,4 +1,4 @@
-"""The metrics of farms from functional level 4 on, where they may serve without quorum."""
+"""The metrics of farms, which may serve without quorum."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The metrics of recovery times, avoided nodes and self-fencing, which exist from functional level 4 on."""
+"""The metrics of recovery times, avoided nodes and self-fencing."""
 
 from __future__ import annotations
 

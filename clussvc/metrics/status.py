@@ -20,10 +20,10 @@ from clussvc.diagnostics.status.constraint_report import capacity_rows
 from clussvc.diagnostics.status.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
 from clussvc.metrics.builder import FamilyBuilder
+from clussvc.metrics.recovery import recovery_families
 from clussvc.model.operations import running
 from clussvc.model.problems import Health
 from clussvc.model.resources.deployments import in_effect
-from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.patching.values.runs import patch_runs
 from clussvc.resource_manager.known_types import is_disk
@@ -44,11 +44,7 @@ def health_families(found: Assessment) -> Iterator[Metric]:
     text = "Whether a resource of the group needs a restart to use its changed properties."
     yield build.gauge("group_restart_pending", text, "group", rows)
     yield from _constraint_gauges(build, found)
-    if found.config.level >= STARTS_LEVEL:
-        # A service of release 0.4.0 may have loaded this file, and lacks what that one needs.
-        from clussvc.metrics.recovery import recovery_families
-
-        yield from recovery_families(build, found)
+    yield from recovery_families(build, found)
     yield from _deployment_gauges(build, found)
     operations = running(found.config.operations)
     yield build.gauge("operations_running", "Number of running operations.", "", [(len(operations),)])

@@ -133,60 +133,62 @@ def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tup
     return admin_states, tuple(problems)
 
 
-def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
+def format_admin_states(admin_states: Mapping[str, AdminState]) -> tuple[str, ...]:
     """Format desired states as ``HostStates`` strings, in a fixed order. This is the inverse of
     :func:`parse_admin_states`.
     """
     lines = []
-    for node in sorted(wishes):
+    for node in sorted(admin_states):
         name = shlex.quote(node)
-        lines.append(f"{name} {wishes[node].host.value}")
-        lines += [f"{name} {state.value} {shlex.quote(title)}" for title, state in sorted(wishes[node].rules.items())]
+        lines.append(f"{name} {admin_states[node].host.value}")
+        lines += [
+            f"{name} {state.value} {shlex.quote(title)}" for title, state in sorted(admin_states[node].rules.items())
+        ]
     return tuple(lines)
 
 
-def command_host(wishes: AdminState, command: str) -> tuple[AdminState, ControlStatus]:
+def command_host(admin_state: AdminState, command: str) -> tuple[AdminState, ControlStatus]:
     """Apply one of HOST_COMMANDS to the desired state of one host."""
     assert command in HOST_COMMANDS, f"{command} is not a command for a host"
-    now = wishes.host
+    now = admin_state.host
     if command == "resume":
         if now is not HostAdminState.SUSPENDED:
-            return wishes, ControlStatus.ALREADY
-        return replace(wishes, host=HostAdminState.STOPPED), ControlStatus.OK
+            return admin_state, ControlStatus.ALREADY
+        return replace(admin_state, host=HostAdminState.STOPPED), ControlStatus.OK
     wanted = HostAdminState(command)
     if now is wanted:
-        return wishes, ControlStatus.ALREADY
+        return admin_state, ControlStatus.ALREADY
     if now is HostAdminState.SUSPENDED:
-        return wishes, ControlStatus.SUSPENDED
+        return admin_state, ControlStatus.SUSPENDED
     if now is HostAdminState.STOPPED and wanted is HostAdminState.DRAINING:
-        return wishes, ControlStatus.STOPPED
+        return admin_state, ControlStatus.STOPPED
     status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-    return replace(wishes, host=wanted), status
+    return replace(admin_state, host=wanted), status
 
 
 def command_rules(
-    wishes: AdminState, command: str, rules: Sequence[PortRule], scope: RuleScope
+    admin_state: AdminState, command: str, rules: Sequence[PortRule], scope: RuleScope
 ) -> tuple[AdminState, ControlStatus]:
     """Apply one of RULE_COMMANDS to the desired state of one host. Each matching rule is changed as a whole."""
-    match wishes.host:
+    match admin_state.host:
         case HostAdminState.SUSPENDED:
-            return wishes, ControlStatus.SUSPENDED
+            return admin_state, ControlStatus.SUSPENDED
         case HostAdminState.STOPPED:
-            return wishes, ControlStatus.STOPPED
+            return admin_state, ControlStatus.STOPPED
         case HostAdminState.DRAINING:
-            return wishes, ControlStatus.DRAINING
+            return admin_state, ControlStatus.DRAINING
         case HostAdminState.STARTED:
             pass
     meant = [rule for rule in rules if scope.matches(rule)]
     if not meant:
-        return wishes, ControlStatus.NOT_FOUND
+        return admin_state, ControlStatus.NOT_FOUND
     wanted = RuleAdminState(command)
-    if all(wishes.of(rule) is wanted for rule in meant):
-        return wishes, ControlStatus.ALREADY
-    changed = wishes.rules
+    if all(admin_state.of(rule) is wanted for rule in meant):
+        return admin_state, ControlStatus.ALREADY
+    changed = admin_state.rules
     for rule in meant:
         changed = _with(changed, rule.title, wanted)
-    return replace(wishes, rules=changed), ControlStatus.OK
+    return replace(admin_state, rules=changed), ControlStatus.OK
 
 
 _State = TypeVar("_State", HostAdminState, RuleAdminState)
@@ -199,12 +201,3 @@ def _with(rules: Mapping[str, RuleAdminState], title: str, state: RuleAdminState
 
 def _parse_keyword(kind: type[_State], text: str) -> _State | None:
     return next((state for state in kind if state.value == text.lower()), None)
-
-
-# Names from earlier releases, kept for programs that import them.
-HostWish = HostAdminState
-RuleWish = RuleAdminState
-Wishes = AdminState
-WISHES_LINES_MAX = HOST_STATES_LINES_MAX
-parse_wishes = parse_admin_states
-wishes_texts = format_admin_states

@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.compat.reasons import advises_forced_quorum
-from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.updates import ReportNodeFault, ReportQuorumAccess
+from clussvc.global_update.updates import ReportQuorumAccess
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
@@ -29,7 +28,6 @@ class QuorumAccess:
         self.path_problem = ""
         """What is wrong with this node's paths to a multipath quorum disk."""
         self._next_report_ms = 0
-        self._reported = ""
 
     def record_disk_check(self, problem: str, name: str) -> LogEvent | None:
         """Record the result of a check by the node called ``name``, and return the event for a change."""
@@ -50,26 +48,17 @@ class QuorumAccess:
             "--fix-quorum', and choose another quorum"
         )
 
-    def to_report(
-        self, config: Config, witness_problem: str | None, now_ms: int
-    ) -> ReportQuorumAccess | ReportNodeFault | None:
-        """Return the update that reports a change, if one is due. Below functional level 2 it only records an event."""
+    def to_report(self, config: Config, witness_problem: str | None, now_ms: int) -> ReportQuorumAccess | None:
+        """Return the update that reports a change, if one is due."""
         me = config.nodes.get(self._node)
         problem = ((self.disk_problem if config.quorum.on_disk else witness_problem) or "")[:PROBLEM_LENGTH_MAX]
-        stored = config.level >= 2
         if me is None:
             return None
-        paths = self.path_problem[:PROBLEM_LENGTH_MAX] if stored and config.quorum.on_disk else ""
-        if problem == (me.quorum_trouble if stored else self._reported) and paths == me.quorum_paths:
+        paths = self.path_problem[:PROBLEM_LENGTH_MAX] if config.quorum.on_disk else ""
+        if problem == me.quorum_trouble and paths == me.quorum_paths:
             return None
         if problem and now_ms < self._next_report_ms:
             return None
-        self._reported = problem
         if problem:
             self._next_report_ms = now_ms + REPORT_PAUSE_MS
-        if stored:
-            return ReportQuorumAccess(node=me.id, trouble=problem, paths=paths)
-        event = ReportNodeFault(
-            node=me.id, because=f"{me.name} cannot use {config.quorum_device_description}: {problem}"
-        )
-        return event if problem and allowed_at_level(config, event) else None
+        return ReportQuorumAccess(node=me.id, trouble=problem, paths=paths)

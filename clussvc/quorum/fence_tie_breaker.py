@@ -159,7 +159,7 @@ class FenceTieBreaker:
         member = config.nodes.get(peer.id)
         if member is None or not member.up or member.boot != peer.boot:
             return None
-        return fenced_update(config, member, because, self._fenced.duration_ms)
+        return fenced_update(member, because, self._fenced.duration_ms)
 
     # --- inputs -------------------------------------------------------------------------------------------------------
 

@@ -1,7 +1,7 @@
 """Ranking of the two sides of a tie, for every tie-breaker (docs/decisions/tie-breakers.md).
 
 A tie goes to the side with more nodes of the cluster's PreferredSite, else to the side whose running groups have the
-greater sum of Priority, else to the coordinator's side. Below functional level 2, only the coordinator counts.
+greater sum of Priority, else to the coordinator's side.
 
 The rank only decides which side gets a head start. Safety never depends on it, so the two sides may disagree about it.
 """
@@ -17,7 +17,6 @@ from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_in_site, site_of
 from clussvc.model.states import ResourceState
 
-RANKING_LEVEL = 2
 _NOT_RUNNING = ResourceState.OFFLINE, ResourceState.FAILED
 
 _cache: tuple[object, object, Mapping[NodeId, int]] = None, None, {}
@@ -38,8 +37,6 @@ class SideRank(NamedTuple):
 
 def side_rank(config: Config, side: Set[NodeId], coordinator: NodeId | None = None) -> SideRank:
     """Return the rank of a set of nodes, with or without votes."""
-    if config.level < RANKING_LEVEL:
-        return SideRank(0, 0, coordinator in side)
     preferred = nodes_in_site(config, config.preferred_site) if config.preferred_site else frozenset()
     priority = sum(total for owner, total in _running_priorities(config).items() if owner in side)
     return SideRank(sum(config.nodes[each].up for each in preferred & side), priority, coordinator in side)

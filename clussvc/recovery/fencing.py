@@ -8,7 +8,7 @@ from clussvc.constraints.dependencies import is_wanted
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group, failover_delay_ms
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.states import MoveCause
 from clussvc.quorum.ranking import wins_tie
 from clussvc.recovery.waits import NEVER_MS, waits_in
@@ -36,7 +36,7 @@ def fencing_delay_ms(config: Config, node: NodeId) -> int:
 
 
 def _fencing_delay_ms(config: Config, node: NodeId) -> int:
-    if config.level < STARTS_LEVEL or failover_awaits_fence(config, node):
+    if failover_awaits_fence(config, node):
         return _common_wait_ms(config, node)
     waits = waits_in(config)
     owned_ms = [waits.of(group).duration_ms for group in _running_groups(config, node)]

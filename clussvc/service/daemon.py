@@ -289,9 +289,7 @@ class ClusterService(Runtime):
     def _open_tie_breakers(self) -> None:
         """Create the components that resolve a split brain: fencing and the witness."""
         file = self._node_config
-        self._fence_recorder = FenceRecorder(
-            lambda note, request: self.execute(note, request=request), lambda: self.config().level
-        )
+        self._fence_recorder = FenceRecorder(lambda note, request: self.execute(note, request=request))
         self._self_fencing = SelfFencing(file, self._boot, Machine(Path("/")), self._clock, self.execute)
         self._fencing = FencingManager(
             self._inbox.put,
@@ -320,7 +318,6 @@ class ClusterService(Runtime):
         if handover is not None:
             self._core.resume(handover.estate)
             self._monitors.resume(handover.ties)
-            self._self_fencing.monitors_release = handover.monitors_release
             log.info("service.resumed", incarnation=handover.estate.incarnation)
 
     def _make_health_probe(self, inbox: Inbox) -> HealthProber:

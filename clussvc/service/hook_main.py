@@ -34,9 +34,9 @@ def deliver(
     cluster: str,
     events: Sequence[Mapping[str, Any]],
     mail_server: str,
-    settings: Settings | None = None,
+    settings: Settings,
 ) -> None:
-    """Deliver the events to one hook. Any failure is raised. A service of release 0.2.0 passes no ``settings``."""
+    """Deliver the events to one hook. Any failure is raised."""
     masking.protect_request([target, settings])
     text = "\n".join(sanitize(f"{format_time(each['at_ms'])} {each['message']}", keep="") for each in events)
     data = json.dumps({"cluster": cluster, "text": text, "events": events}).encode()
@@ -45,13 +45,13 @@ def deliver(
     elif hook == "NotifyWebhook":
         from clussvc.service.channels.web_hook import post
 
-        post(_url_in(target) if target.startswith("/") else target, settings or {}, data)
+        post(_url_in(target) if target.startswith("/") else target, settings, data)
     else:
         from clussvc.service.channels.mail import send_mail
 
         more = f" (and {len(events) - 1} more)" if events[1:] else ""
         subject = sanitize(f"[{cluster}] {events[0]['message'][:150]}{more}", keep="")
-        if refused := send_mail(mail_server, settings or {}, target, subject, text):
+        if refused := send_mail(mail_server, settings, target, subject, text):
             raise PartlyDelivered(refused)
 
 

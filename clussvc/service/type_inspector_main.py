@@ -42,7 +42,6 @@ from clussvc.resources.types.base import is_built_in
 from clussvc.resources.types.catalogue import (
     BrokenType,
     TypeCatalogue,
-    package_declarations,
     package_points,
     package_type,
 )
@@ -78,9 +77,6 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
         return {"answers": _hook_answers(question)}
     if question["ask"] == "guards":
         return _guard_starts(question)
-    if question["ask"] == "declarations":  # A running service of an earlier release asks this.
-        declared, problems = package_declarations()
-        return {"declared": [_to_json(each) for each in declared], "troubles": dict(problems)}
     if question["ask"] == "ready":
         return {"problems": _unready(question["resources"], question["limit_s"])}
     if question["ask"] == "probe":

@@ -541,7 +541,7 @@ class ClusterHandler(Handler):
     @answers(api.cluster.measure_timing)
     def measure_timing(self) -> TimingReport:
         measured = self.access.measure_timing()
-        advice = advise(measured, self.config.level)
+        advice = advise(measured)
         return {
             "node": self.config.node_name(self.access.node_id()),
             "profile": self.config.timing.setting,

@@ -202,7 +202,7 @@ class NodeHandler(Handler):
             raise Refused(reports.no_fence_device(node.name))
         text = f"Node '{node.name}' would be powered off at once, without moving its groups first."
         self.risks.append(Risk.of(RiskKind.STOPS_SERVICE, "powers-off", text))
-        expected = fenced_update(self.config, node, "it was powered off", 0)
+        expected = fenced_update(node, "it was powered off", 0)
         if isinstance(self.access, WhatIfRun):
             return expected
         if self.in_batch:

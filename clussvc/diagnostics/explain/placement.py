@@ -275,7 +275,7 @@ def _failover_order(config: Config, group: Group) -> Iterator[str]:
         position = listed.index(group.owned)
         order = ", ".join(map(config.node_name, (*listed[position + 1 :], *listed[:position])))
         yield f"Failover order: {order}. A failover continues down the list from the owner, and then from the top."
-        if config.level >= 2 and len(set(listed) - {group.owned, *group.preferred_owners}) > 1:
+        if len(set(listed) - {group.owned, *group.preferred_owners}) > 1:
             yield "Among the nodes that are not preferred owners, the one with the fewest groups comes first."
 
 

@@ -120,5 +120,4 @@ def _shared_node(config: Config, node: NodeId, groups: list[Group], what: str) -
         summary = f"{' and '.join(each.name for each in groups[:5])} share {config.node_name(node)}"
         latest = max(groups, key=lambda each: each.tenure)
         cause = f"they are in the {what}, and would fail together"
-        step = _REBALANCE if config.level >= 2 else "Move one of them once another node is available."
-        yield of_group(config, latest)(code="anti-affinity-broken", summary=summary, cause=cause, next_step=step)
+        yield of_group(config, latest)(code="anti-affinity-broken", summary=summary, cause=cause, next_step=_REBALANCE)

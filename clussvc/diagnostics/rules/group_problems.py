@@ -184,7 +184,7 @@ def _current_failures(snapshot: Snapshot, group: Group, resource: Resource) -> l
     ]
     restarting = resource.state is ResourceState.ONLINE_PENDING and resource.detail and not _is_waiting(resource)
     if (failed or restarting) and group.owner is not None and all(each.recovered for each in records):
-        # Below functional level 2 there are no records, only the owner's description of the current state.
+        # No record covers the current state, so use the owner's description of it.
         records = [each for each in records if each.node != group.owner]
         records.append(NodeFailure(node=group.owner, detail=resource.detail, first_ms=resource.since_ms, last_ms=0))
     return records

@@ -25,7 +25,7 @@ def tie_warnings(config: Config) -> list[str]:
         warnings = []
     if len(config.voters) == 2 and config.quorum.kind is QuorumKind.MAJORITY and not config.witness.configured:
         nodes = config.nodes
-        can_fence = config.level >= 2 and len(nodes) == 2 and all(verified_levels(config, each) for each in nodes)
+        can_fence = len(nodes) == 2 and all(verified_levels(config, each) for each in nodes)
         warnings.append(
             "The cluster has two votes and no tie-breaker, so the failure of either voter stops all groups. Add a "
             "witness (cluster quorum set-witness LOCATION) or a third voter"

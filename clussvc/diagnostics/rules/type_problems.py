@@ -46,9 +46,7 @@ def unusable_types(snapshot: Snapshot) -> Iterator[Problem]:
 def _missing(config: Config, info: TypeDeclaration) -> TypeFault:
     if not info.package:
         return TypeFault(reason="is unknown to that release", remedy="upgrade clussvc")
-    # Below level 3, a node cannot report why it lacks a type.
-    reason = "is not installed" if config.level >= 3 else "is not installed, or broken as the service log explains"
-    return TypeFault(reason=reason, remedy=f"install the package {info.package}")
+    return TypeFault(reason="is not installed", remedy=f"install the package {info.package}")
 
 
 def _groups_needing(config: Config, node: Node, key: str) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass, replace
 
-from clussvc.autonomy.setting import AUTONOMY_LEVEL, obstacle
+from clussvc.autonomy.setting import obstacle
 from clussvc.global_update.result import with_node
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.model.config import Config, Group
@@ -76,6 +76,4 @@ def _remedy(config: Config, group: Group) -> str:
     if reason := obstacle(config, group):
         return f"It needs quorum because {reason}, so add a witness or a node."
     command = f"cluster group set {shlex.quote(group.name)} QuorumRequired=0"
-    if config.level < AUTONOMY_LEVEL:
-        return f"Add a witness, or finish the upgrade and then run: {command}"
     return f"If its hosts share no data, run: {command}"

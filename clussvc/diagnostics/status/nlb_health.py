@@ -157,7 +157,7 @@ def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:
 
 def silent_host(config: Config, resource: Resource, node: str) -> Problem:
     """Return the problem of a host that should be running but did not answer."""
-    text = f"The host {node} did not answer. It may be stalled, or its node may run an earlier release"
+    text = f"The host {node} did not answer. It may be stalled"
     return about_resource(config, resource, "nlb", node).warning("nlb-host-silent", text, f"Run 'nlb query' on {node}.")
 
 
@@ -179,9 +179,8 @@ def _host_row(farm: Farm, host: FarmHost, status: Status) -> FarmHostRow:
 
 
 def open_connections(status: Status) -> int | None:
-    """Return the number of connections that keep a host draining. A host of an earlier release counts up to 1,000."""
-    statistics = status.get("statistics", {})
-    count: int | None = statistics.get("open_connections", statistics.get("connections"))
+    """Return the number of connections that keep a host draining."""
+    count: int | None = status.get("statistics", {}).get("open_connections")
     return count
 
 

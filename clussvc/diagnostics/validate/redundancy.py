@@ -14,7 +14,7 @@ from clussvc.membership.fence_levels import disabled_devices, fence_levels, orde
 from clussvc.model.config import Config
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.settings import Timing
-from clussvc.model.sites import SITES_LEVEL, nodes_in_site, site_names, site_of
+from clussvc.model.sites import nodes_in_site, site_names, site_of
 from clussvc.model.suggestions import advice
 from clussvc.quorum.witness import LEASE_SHARE, SILENT_HEARTBEATS
 
@@ -73,7 +73,7 @@ def quorum_findings(config: Config, probes: Probes) -> Iterator[Problem]:
         if "://" in config.quorum.device and not config.quorum.device.startswith("iscsi:"):
             yield cluster.passed("not-checked", text)  # Only the owner can open a quorum of a third-party type.
         else:
-            yield cluster.warning("not-checked", text, "Validate again when every node is up and runs this release.")
+            yield cluster.warning("not-checked", text, "Validate again when every node is up.")
     for name, reply in probes.witness_trials.items():
         if trouble := reply.get("trouble"):
             text = f"A trial decision failed on {name}"
@@ -142,9 +142,8 @@ def site_findings(config: Config) -> Iterator[Problem]:
     """Report sites and non-voting nodes that do not have the intended effect."""
     cluster = Subject("configuration", "cluster", config.name)
     if site_names(config) and (without := [node.name for node in config.nodes.values() if not site_of(node)]):
-        option = "" if config.level >= SITES_LEVEL else " --private"
         text = f"These nodes have no site, although others have one: {', '.join(without)}"
-        yield cluster.warning("site-missing", text, f"cluster node set {without[0]} Site=SITE{option}")
+        yield cluster.warning("site-missing", text, f"cluster node set {without[0]} Site=SITE")
     if site := config.preferred_site:
         nodes = [config.nodes[node] for node in nodes_in_site(config, site)]
         if not nodes:

@@ -15,7 +15,6 @@ from clussvc.model.suggestions import command
 
 TOPIC: Final = "suspension"
 """The node query; see :mod:`clussvc.service.queries.suspension`."""
-LEVEL_MIN: Final = 2
 NAMED_MAX: Final = 3
 _EFFECT: Final = "If its node loses contact with the cluster even briefly, the group is restarted instead of paused."
 
@@ -25,11 +24,6 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
     groups = {each.id: each for each in config.groups.values() if each.id in (wanted or config.groups)}
     resources = [each for each in config.resources.values() if each.group in groups and each.instance_of is None]
     if not resources:
-        return
-    if config.level < LEVEL_MIN:
-        text = f"No group can be suspended, because the functional level is below {LEVEL_MIN}."
-        remedy = "Upgrade all nodes, then run: cluster upgrade finish"
-        yield Subject(TOPIC, "cluster", config.name).warning("no-suspension", text, remedy)
         return
     for node, answer in answers.items():
         if problem := answer.get("freezer"):

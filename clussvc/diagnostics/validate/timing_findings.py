@@ -41,13 +41,11 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     tolerated_ms = tolerated_pause_ms(timing)
     worst_ms = max((facts.get("worst_stall_ms", 0) for facts in answers.values()), default=0)
     for name, facts in answers.items():
-        # Nodes of earlier releases do not report this.
         stall_ms = facts.get("worst_stall_ms", 0)
         if stall_ms <= tolerated_ms:
             continue
         text = f"{name} has stalled for up to {stall_ms} ms since its start, and the lease tolerates {tolerated_ms} ms."
         lease_ms = lease_for_pause(worst_ms + timing.heartbeat_interval_ms)
-        remedy = "Choose a slower timing profile."
         if lease_ms is None:
             remedy = "Find out what paused the machine."
         elif timing.adaptive:
@@ -55,6 +53,6 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
                 "Groups are suspended meanwhile, and fail over unless they wait. To avoid that at the cost of slower"
                 f" failovers, run: cluster config set MinimumLease={lease_ms}"
             )
-        elif config.level >= 2:
+        else:
             remedy = f"If that can recur, run: cluster config set TimingProfile={lease_ms}ms"
         yield Subject("system", "node", name).warning("lease-too-short", text, remedy)

@@ -66,7 +66,6 @@ from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
 from clussvc.replication.rules.exclusions import exclusions, has_modes
 from clussvc.replication.rules.strictness import durability_of, with_strictness
-from clussvc.resource_manager.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
 from clussvc.resource_manager.known_types import find_type, has_capability, type_of
 from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR, autonomous_monitor, is_autonomous, package_monitor
@@ -144,8 +143,6 @@ class OwnedGroups:
         self._deferred: set[GroupId] = set()
         """Groups that the last step had no time for. The next step examines them first."""
         self._stepped_ms = 0
-        self._has_new_level = False
-        """Whether the functional level was raised, so that the starts measured before may be reported now."""
         self._unreported: set[GroupId] = set()
         """Groups whose current resource states may not be in the replicated log yet."""
         self._last_definitions: dict[GroupId, tuple[Group, list[Resource]]] = {}
@@ -207,11 +204,8 @@ class OwnedGroups:
             regrouped = self._note_changes(group) or regrouped
         if regrouped:
             self._hand_over_moved()
-        if before is not None and (before.checkpoints is not config.checkpoints or before.level != config.level):
+        if before is not None and before.checkpoints is not config.checkpoints:
             self._note_checkpoints(before, config)
-        if before is not None and before.level != config.level:
-            self._has_new_level = True
-            self.mark_all_dirty()
         if before is not None and before.holds.keys() != config.holds.keys():
             self._respecify(
                 each
@@ -219,7 +213,7 @@ class OwnedGroups:
                 if bool(maintenance_reason(before, each)) != bool(maintenance_reason(config, each))
             )
         if before is not None:
-            self._note_suspension_limits(before, config, owned, owned if before.level != config.level else touched)
+            self._note_suspension_limits(before, config, owned, touched)
         if before is None or before.resources is not config.resources or before.groups is not config.groups:
             self._note_primaries(config, owned.values())
             self._note_migrations(config, touched)
@@ -591,7 +585,6 @@ class OwnedGroups:
         config = self._config
         if config is None:
             return wanted
-        wanted.report_due, self._has_new_level = self._has_new_level, False
         wanted.commands, self._orphans = list(self._orphans), []
         wanted.respecified, self._respecified = self._respecified, []
         if self._migrating:
@@ -662,7 +655,6 @@ class OwnedGroups:
             now_ms,
             ready=ready,
             keep_online=outlasts,
-            multi_subnet=config.level >= MULTI_SUBNET_LEVEL,
             deletions=self._deletions,
             leaves_for=move_reason(config, group),
         )
@@ -704,7 +696,7 @@ class OwnedGroups:
         lines += self._restarts(config, failures)
         starts = {}
         for line in lines:
-            if record := unreported_start(config, config.resources[line.resource], self.local(line.resource)):
+            if record := unreported_start(config.resources[line.resource], self.local(line.resource)):
                 starts[line.resource] = record
         return ReportStates(
             node=self._node, incarnation=incarnation, lines=tuple(lines), failures=failures, starts=starts
@@ -732,7 +724,7 @@ class OwnedGroups:
                 if known is None or known.group != sequencer.group:
                     continue
                 state, detail = local.reported_state
-                if (known.state, known.detail) != (state, detail) or unreported_start(config, known, local):
+                if (known.state, known.detail) != (state, detail) or unreported_start(known, local):
                     lines.append(ResourceStatus(resource=resource_id, state=state, detail=detail))
                     if len(lines) >= limit:
                         return lines

@@ -220,15 +220,14 @@ class Sequencer:
         *,
         ready: Callable[[ResourceId], bool],
         keep_online: bool = False,
-        multi_subnet: bool = True,
         deletions: Deletions = NO_DELETIONS,
         leaves_for: StateChangeReason | None = None,
     ) -> Step:
         """Return what can be done now.
 
         ``ready`` reports whether a resource's monitor accepts commands. ``keep_online`` postpones the stop of healthy
-        resources, because dependent groups have to stop first. ``multi_subnet`` is whether the functional level allows
-        idle and spare alternatives. ``leaves_for`` is the reason of a move, where its cause alone does not tell.
+        resources, because dependent groups have to stop first. ``leaves_for`` is the reason of a move, where its cause
+        alone does not tell.
         """
         assert (group.id, group.epoch) == (self.group, self.epoch), (group.id, group.epoch, self.epoch)
         step = Step()
@@ -236,7 +235,7 @@ class Sequencer:
             step.released = True
             return step
         self._sync_resources(group, resources, now_ms, step)
-        self._choose_alternatives(group, resources if multi_subnet else (), step)
+        self._choose_alternatives(group, resources, step)
         self._track_unproven(group, resources, now_ms, step)
         wanted = self._wanted(group, resources)
         offline = {resource.id for resource in resources if self.locals[resource.id].state is not ResourceState.ONLINE}

@@ -12,7 +12,7 @@ from clussvc.global_update.updates import ReportStartTime
 from clussvc.groups.owner.suspension import disk_obstacle
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
 from clussvc.model.ids import ResourceId
-from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, STARTS_LEVEL, StartRecord
+from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, StartRecord
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.recovery.starts import longest_path_ms, started_resources
@@ -80,9 +80,9 @@ def record_start(config: Config, resource: Resource, local: LocalResource, find_
     return replace(record, latest_ms=duration_ms, after_failure_ms=0 if resource.unproven else record.after_failure_ms)
 
 
-def unreported_start(config: Config, resource: Resource, local: LocalResource | None) -> StartRecord | None:
-    """Return the record that the configuration lacks, if it can store one."""
-    if local is None or config.level < STARTS_LEVEL or local.start_record == resource.start:
+def unreported_start(resource: Resource, local: LocalResource | None) -> StartRecord | None:
+    """Return the record that the configuration lacks."""
+    if local is None or local.start_record == resource.start:
         return None
     return local.start_record
 

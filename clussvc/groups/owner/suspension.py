@@ -20,9 +20,6 @@ from clussvc.resource_manager.paths.implied import (
 )
 from clussvc.resource_manager.state_machine import LocalResource
 
-SUSPENSION_LEVEL = 2
-"""The functional level from which the log records tenures. Below it, nothing could prove that a resume is safe."""
-
 RETURN_MS = 30_000
 """How long a suspension outlasts the group's FailoverDelay, for failure detection and readmission."""
 
@@ -54,7 +51,7 @@ def disk_obstacle(config: Config, group: Group) -> str:
 
 
 def _own_limit_ms(config: Config, group: Group) -> int:
-    if config.level < SUSPENSION_LEVEL or not group.suspend_timeout_s or disk_obstacle(config, group):
+    if not group.suspend_timeout_s or disk_obstacle(config, group):
         return 0
     delay_ms = AUTOMATIC_DELAY_MS_MAX if group.failover_delay_s == AUTOMATIC_DELAY else group.failover_delay_s * 1_000
     return max(group.suspend_timeout_s * 1_000, delay_ms + RETURN_MS if delay_ms > 0 else 0)

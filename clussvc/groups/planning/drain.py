@@ -73,8 +73,7 @@ def drain(config: Config, node: Node, avoid: Avoided | None = None) -> Drain:
         else:
             draft.move(group, None, MoveCause.NODE_STOPPING, because)
     moves = _moves_of(draft, because)
-    # Functional level 0 cannot record which groups were drained. They are still moved.
-    drained = tuple(move.group for move in moves) if config.level else ()
+    drained = tuple(move.group for move in moves)
     return Drain(update=Batch(updates=(PauseNode(node=node.id, drained=drained), *moves)), stay=tuple(stay.items()))
 
 
@@ -144,9 +143,9 @@ def resume(config: Config, node: Node, now_ms: int = 0) -> Batch:
 
 def describe_delayed_returns(config: Config, node: Node, now_ms: int, only: GroupId | None = None) -> list[str]:
     """Explain the first ten drained groups that the node cannot take back now, even if it is resumed."""
-    outlook = "It returns by itself once it can." if config.level >= 3 else "Unless it fails back, move it later."
     return [
-        f"Group {config.groups[group].name} cannot return to {node.name} yet: {reason}. {outlook}"
+        f"Group {config.groups[group].name} cannot return to {node.name} yet: {reason}."
+        " It returns by itself once it can."
         for group, reason in _resumed(config, node, now_ms)[1].items()
         if only in (None, group) and is_wanted(config, config.groups[group])
     ][:10]
@@ -166,7 +165,7 @@ def _resumed(config: Config, node: Node, now_ms: int) -> tuple[Draft, dict[Group
 
 
 def return_drained(draft: Draft, busy: Container[GroupId]) -> None:
-    """Move back the groups that could not return when their node was resumed. Functional level 3 remembers them."""
+    """Move back the groups that could not return when their node was resumed."""
     for node in draft.config.nodes.values():
         if node.paused or not node.up or not node.drained:
             continue

@@ -188,12 +188,12 @@ def failback(
 
 def _network_wait_ms(config: Config, group: Group, now_ms: int) -> int:
     """Return the rest of FailbackDelay since a network failure, or the time until the group could leave again."""
-    times_ms = failovers_in_period(group, now_ms, of_networks=config.level >= 1)
+    times_ms = failovers_in_period(group, now_ms, of_networks=True)
     if group.released_cause is not MoveCause.NETWORK_FAILURE or not times_ms:
         return 0
     losses = sum(times_ms[-1] - at_ms < STABLE_MS for at_ms in times_ms)
     delay_ms = failback_wait_ms(NodeUptime(up_ms=now_ms - times_ms[-1], losses=losses), group.failback_delay_s)
-    due_ms = failover_allowance(group, now_ms, of_networks=config.level >= 1).due_ms or now_ms
+    due_ms = failover_allowance(group, now_ms, of_networks=True).due_ms or now_ms
     return max(delay_ms, due_ms - now_ms)
 
 

@@ -2,8 +2,8 @@
 
 The Raft log stores the remaining time of each maintenance period. Every node counts it down from the moment at which it
 read the value, so a new coordinator knows it too. The coordinator regularly writes the remainder back: a node that
-restarts loses at most that interval, and time during which no node runs does not count. Periods set below functional
-level 2 have no stored remainder and expire by the coordinator's wall clock.
+restarts loses at most that interval, and time during which no node runs does not count. A period in a converted
+configuration may have no stored remainder, and then expires by the coordinator's wall clock.
 """
 
 from __future__ import annotations

@@ -94,8 +94,8 @@ def _disadvantages(hosting: Hosting, members: Sequence[Group], node: NodeId, pur
             compared = member if has_say else replace(member, soft_local_dependencies=())
             yield avoided_nodes(hosting.outlook, compared, (member.owned, node), for_dependents=False).get(node)
         for rival in hosting.anti_affinity_conflicts(member, node) if purpose < Purpose.SOFT_PROVIDER else ():
-            # From functional level 2 on, an offline group is placed anew when it starts.
-            if rival not in moving and (rival not in hosting.idle or config.level < 2):
+            # An offline group is placed anew when it starts.
+            if rival not in moving and rival not in hosting.idle:
                 name = config.groups[rival].name
                 yield f"{config.node_name(node)} hosts {name}, which has anti-affinity with {member.name}"
 

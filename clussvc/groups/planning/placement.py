@@ -10,10 +10,10 @@ depends on why the group moves:
 | node failure or stop | next candidate after the owner in the node list, wrapping around | any candidate |
 | best possible, first placement | first preferred candidate, else any | any candidate |
 
-"Any" is a hash of the group and its epoch, so that every node makes the same choice. From functional level 2 on, the
-candidates that are not preferred are first ordered by their number of groups, nodes on which the group has just failed
-come last, and ``FailoverOrder=best`` starts every search at the top. Sites narrow the candidates before that order
-applies (:mod:`clussvc.groups.planning.sites`).
+"Any" is a hash of the group and its epoch, so that every node makes the same choice. The candidates that are not
+preferred are first ordered by their number of groups, nodes on which the group has just failed come last, and
+``FailoverOrder=best`` starts every search at the top. Sites narrow the candidates before that order applies
+(:mod:`clussvc.groups.planning.sites`).
 
 Anti-affinity (AntiAffinityClassNames) is a soft constraint: the first candidate that hosts no group of the same class
 is chosen. The rule is ignored only if every candidate hosts one, or if the group keeps failing on all that do not.
@@ -335,8 +335,6 @@ def _ranked(
         rest = sorted(eligible.difference(group.preferred_owners))
         turn = _spread(group) % len(rest) if rest else 0
         order = [node for node in listed if node in group.preferred_owners] + rest[turn:] + rest[:turn]
-    if config.level < 2:
-        return order
     if cause is MoveCause.RESOURCE_FAILURE and failed - {group.owner}:
         # Try every node before any gets a second turn. Otherwise the group could alternate between the two best.
         order = [node for node in order if node not in failed] + [node for node in ring if node in failed]
@@ -362,7 +360,7 @@ def _choice_text(
     if len(eligible) == 1:
         return f"the only {other}node"
     loads = {outlook.load[each][0] for each in eligible if each not in group.preferred_owners}
-    if len(loads) > 1 and outlook.load[node][0] == min(loads) and outlook.config.level >= 2:
+    if len(loads) > 1 and outlook.load[node][0] == min(loads):
         return "the least loaded node"
     return "the next node" if walked else f"one of the {other}nodes"
 

@@ -17,7 +17,7 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 | its move's target fails the test | CancelMove |
 | preferred owner is back | MoveGroup, now or when the failback window opens |
 | in maintenance mode | moves only by command or back to its owner; SetMaintenanceMode when the period expires |
-| halted | OnlineResource after a delay (earlier releases halted a group that failed too often) |
+| halted | OnlineResource after a delay (only a converted configuration has such groups) |
 
 Every decision carries its reason as text, which goes through the replicated log into the event history. Once the
 decisions are applied, planning again yields nothing new, except for halted and waiting groups.
@@ -446,8 +446,7 @@ def _retry_halted(draft: Draft, group: Group) -> None:
     if due_ms > draft.now_ms:
         draft.wake_at(due_ms)
         return
-    # One update resumes the whole group. Name the failed resource if there is one, because an owner that runs an
-    # earlier release would not retry it otherwise.
+    # One update resumes the whole group. It names the failed resource if there is one.
     for resource in sorted(wanted, key=lambda each: each.state is not ResourceState.FAILED)[:1]:
         update = OnlineResource(resource=resource.id)
         if isinstance(online_resource(draft.config, update), Accepted):
@@ -495,7 +494,7 @@ def _moves_for_network(draft: Draft, group: Group) -> bool:
         return False
     wanted = [resource for resource in draft.resources[group.id] if resource.persistent_state]
     lost = failed_network_nodes(draft.config, wanted)
-    allowance = failover_allowance(group, draft.now_ms, of_networks=draft.config.level >= 1)
+    allowance = failover_allowance(group, draft.now_ms, of_networks=True)
     if group.owner not in lost or allowance.due_ms is None:
         return False
     choice = choose_target(

@@ -34,8 +34,6 @@ TIE_HEARTBEATS: Final = 3.5
 """The heartbeat intervals of a lease that may have passed when the witness is queried."""
 TRIAL_MARGIN: Final = 2
 """A decision of the witness daemon may take this many times as long as the latest trial."""
-DAEMON_LEVEL: Final = 3
-"""The functional level from which a cluster with the witness daemon may use the shortest leases."""
 
 SMALL_NODES_MAX: Final = 8
 SMALL_RESOURCES_MAX: Final = 100
@@ -134,7 +132,7 @@ def describe_lengthened_lease(config: Config) -> str:
 def _reason_for_caution(config: Config) -> str:
     """Return why leases below that of the profile ``lan`` are dangerous or useless here, or an empty string."""
     # Only the daemon's decisions are timed regularly. A share or an object store may read much faster than it writes.
-    has_daemon = config.level >= DAEMON_LEVEL and is_daemon_url(config.witness.path)
+    has_daemon = is_daemon_url(config.witness.path)
     if config.quorum.on_disk or (config.witness.configured and not has_daemon):
         return "the quorum depends on the response time of a disk or a witness"
     if config.fencing_required:

@@ -9,7 +9,6 @@ from clussvc.model.settings import (
     CLOUD,
     LAN,
     LEASE_MS_RANGE,
-    RELEASED_PROFILES,
     VM,
     WAN,
     Timing,
@@ -77,8 +76,8 @@ def lease_for_pause(pause_ms: int) -> int | None:
     return next((each for each in leases_ms if tolerated_pause_ms(timing_for_lease(each)) >= pause_ms), None)
 
 
-def describe_stall(name: str, stall: Stall, *, level: int) -> str:
-    """Return the message for a stall, with the settings that the functional level offers against it."""
+def describe_stall(name: str, stall: Stall) -> str:
+    """Return the message for a stall, with the settings that help against it."""
     stall_ms, timing, unreported = stall.stall_ms, stall.timing, stall.unreported
     others = f", after {unreported} more since its previous report" if unreported else ""
     text = f"{name} stalled for {stall_ms} ms{others}: its machine was paused or overloaded."
@@ -87,20 +86,19 @@ def describe_stall(name: str, stall: Stall, *, level: int) -> str:
     if pause_ms <= tolerated_pause_ms(timing):
         return f"{text} The lease of {timing.lease_ms} ms tolerates pauses of up to {tolerated_pause_ms(timing)} ms."
     if timing.adaptive:
-        return f"{text} {describe_wait_for_pause(pause_ms, level=level)}"
-    offered = (each for each in (LAN, VM, WAN, CLOUD) if level >= 2 or each.profile in RELEASED_PROFILES)
-    settings = [f"TimingProfile={each.profile}" for each in offered if tolerated_pause_ms(each) >= pause_ms][:1]
-    if level >= 2 and (lease_ms := lease_for_pause(pause_ms)):
+        return f"{text} {describe_wait_for_pause(pause_ms)}"
+    settings = [
+        f"TimingProfile={each.profile}" for each in (LAN, VM, WAN, CLOUD) if tolerated_pause_ms(each) >= pause_ms
+    ][:1]
+    if lease_ms := lease_for_pause(pause_ms):
         settings.append(f"TimingProfile={lease_ms}ms")
     choices = " or ".join(settings)
     text += f" {choices} would tolerate that." if settings else " No timing profile tolerates that."
-    return f"{text} {describe_wait_for_pause(pause_ms, level=level)}" if level >= 2 else text
+    return f"{text} {describe_wait_for_pause(pause_ms)}"
 
 
-def describe_wait_for_pause(pause_ms: int, *, level: int) -> str:
+def describe_wait_for_pause(pause_ms: int) -> str:
     """Return how a group can stay on a node that pauses for this long, without a longer lease."""
     delay_s = pause_ms // 1_000 + 2
     fixed = f"A group with FailoverDelay={delay_s} (seconds) waits out such a pause."
-    if level < 4:
-        return fixed
     return f"{fixed} With FailoverDelay=measured it waits about as long as its start takes, up to 8.5 s."

@@ -16,7 +16,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Set
 from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
-from clussvc.membership.heartbeat import NOTES_LEVEL, NOTES_MAX
+from clussvc.membership.heartbeat import NOTES_MAX
 from clussvc.membership.links.matrix import LinkMatrix, lost_after_ms
 from clussvc.membership.node_health import withdraw_after_ms
 from clussvc.model.config import Config
@@ -152,7 +152,7 @@ def find_handover(
         if peer in config.voters and not config.nodes[peer].stopping
         if not heartbeat.fault.is_disk_fault
         if peer not in doubtful or not is_quorum(own)
-        if heartbeat.level >= NOTES_LEVEL and len(heartbeat.notes) < NOTES_MAX
+        if len(heartbeat.notes) < NOTES_MAX
     )
     best = max([node, *candidates], key=rank)
     if not is_quorum(links.linked(best)):

@@ -21,7 +21,7 @@ from clussvc.ports import ClusterAccess
 TOPIC: Final = "nlb"
 """The topic of node queries that are addressed to an NLB host."""
 FORWARD: Final = "forward claim"
-"""The question to a third node. Release 0.3.0 and older answer it without a verdict."""
+"""The question to a third node."""
 POLL_S: Final = 0.02
 """How often a node's reachability is checked while its answer is awaited."""
 LATE_MS_MAX: Final = 250
@@ -36,7 +36,7 @@ FORWARD_TIMEOUT_S: Final = 1.0
 
 
 def verdict_in(answer: Mapping[str, Any]) -> ClaimVerdict | None:
-    """Extract the verdict. A failed query has none, and neither has the answer of release 0.2.0 or older."""
+    """Extract the verdict. A failed query has none."""
     if answer.get("busy"):
         return ClaimVerdict.RETRY
     return next((verdict for verdict in ClaimVerdict if verdict.value == answer.get("verdict")), None)

@@ -15,9 +15,8 @@ from typing import Any, Final
 import structlog
 
 from clussvc.diagnostics.observed import is_current
-from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.updates import ReportNodeFault, SetResourceWarning
-from clussvc.model.config import Config, Node, Resource
+from clussvc.global_update.updates import SetResourceWarning
+from clussvc.model.config import Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX, WARNINGS_MAX
@@ -79,10 +78,9 @@ class ClaimRelay:
                 self._return_verdict(sent, ClaimVerdict.UNREACHABLE)
             else:
                 self._start(f"claim to {node.id}", self._deliver, node, sent)
-        for name in outbox.get("query", ()):
+        for name in outbox["query"]:
             self._start(f"query to {name}", self._query_peer, name)
-        # A host process of an earlier release reports only its isolation.
-        raised = {HEARTBEATS: outbox["isolation"], **outbox.get("warnings", {})}
+        raised = {HEARTBEATS: outbox["isolation"], **outbox["warnings"]}
         warnings = dict([(key, text[:NOTICE_LENGTH_MAX]) for key, text in raised.items() if text][:WARNINGS_MAX])
         if not self._is_assigned():
             self._reported = None  # The log takes no report about an autonomous host whose node is no member.
@@ -129,8 +127,7 @@ class ClaimRelay:
 
     def _report(self, warnings: Mapping[str, str]) -> None:
         """Make the resource's warnings equal to the host's. The next outbox repeats the call after a refusal."""
-        config = self._access.config()
-        resource = config.resources.get(self._resource)
+        resource = self._access.config().resources.get(self._resource)
         if resource is None:
             return
         stored = {key: text for key, text in resource.warnings.items() if is_host_warning(key)}
@@ -138,20 +135,9 @@ class ClaimRelay:
         changes = dict.fromkeys(known.keys() - warnings.keys(), "")
         changes |= {key: text for key, text in warnings.items() if known.get(key) != text}
         for key, text in changes.items():
-            update = self._update(config, resource, key, text)
-            if update is not None and (refusal := self._access.execute(update)) is not None:
+            update = SetResourceWarning(resource=resource.id, node=self._access.node_id(), key=key, text=text)
+            if (refusal := self._access.execute(update)) is not None:
                 log.warning("balancer.report_failed", resource=resource.name, because=refusal.message)
                 self._reported = None
                 return
         self._reported = warnings
-
-    def _update(
-        self, config: Config, resource: Resource, key: str, text: str
-    ) -> SetResourceWarning | ReportNodeFault | None:
-        """Return the update that raises or clears a warning. Below functional level 2, a warning is a node event."""
-        node = self._access.node_id()
-        warning = SetResourceWarning(resource=resource.id, node=node, key=key, text=text)
-        if allowed_at_level(config, warning):
-            return warning
-        event = ReportNodeFault(node=node, because=f"Resource {resource.name} on {config.node_name(node)}: {text[:-1]}")
-        return event if text and allowed_at_level(config, event) else None

@@ -206,8 +206,8 @@ class NlbHost:
             # The machine sends no new table if only the filter's addresses or timeouts have changed.
             self._load_table(self._machine.table)
         self._handle(ProbesAnswered(titles=self._probes.health.answering))
-        # A service of an earlier release does not relay claims. In a team, the master's map decides for all members.
-        relayed = config.properties.hosts if facts.get("relays_claims") and not config.follows_master else ()
+        # In a team, the master's map decides for all members.
+        relayed = () if config.follows_master else config.properties.hosts
         self._handle(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
         self._is_autonomous = bool(facts.get("autonomous"))
         # Without quorum, a host cannot know which hosts were added or started since.

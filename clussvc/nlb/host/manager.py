@@ -14,7 +14,6 @@ import functools
 import hashlib
 import operator
 import threading
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -184,7 +183,6 @@ class NlbHostManager:
         self._hosts: dict[ResourceId, _HostConnection] = {}
         self._last_logged: dict[ResourceId, object] = {}
         """The newest logged event of each host. It outlives the connection, which ends with a suspension."""
-        self._started_ms = time.time_ns() // 1_000_000
         self._relays: dict[ResourceId, ClaimRelay] = {}
         self._thread = threading.Thread(target=self._run, name="balancers", daemon=True)
 
@@ -327,9 +325,6 @@ class NlbHostManager:
             return answer
         logged = self._last_logged.get(resource)
         unlogged = notes[notes.index(logged) + 1 :] if logged in notes else notes
-        if logged is None and "logged" not in answer:
-            # A host of release 0.4.0 also sends what the service has logged before its restart in place.
-            unlogged = [note for note in notes if note["at_ms"] >= self._started_ms]
         for note in unlogged:
             log.info("balancer.note", resource=resource, event_id=note["id"], message=note["text"])
         host.last_event = int(notes[-1]["number"])
@@ -365,7 +360,7 @@ class NlbHostManager:
         base = _base_of(config, resource)
         secret, other = self._secrets
         facts = self._facts(config, resource, node) | {
-            "relays_claims": True,
+            "relays_claims": True,  # A host of release 0.5.0 sends no claims without it.
             "key": _derive_key(secret, base.id),
             "other_key": _derive_key(other, base.id) if other else "",
             # The members of a team must use the same hash.

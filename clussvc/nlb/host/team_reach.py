@@ -61,8 +61,7 @@ class TeamReach:
         if node not in self.to_query:
             return
         own_row, accepted = status["hosts"][0], status["packets"]["accepted"]
-        # Release 0.3.0 and older lack the field.
-        in_team = status.get("in_team", own_row["state"] != "disconnected")
+        in_team = status["in_team"]
         took_over = in_team and own_row["state"] in ("default", "converged") and me not in own_row["members"]
         last = self._reports.get(node)
         has_clients = took_over and last is not None and (last.has_clients or accepted > last.accepted)

@@ -8,8 +8,7 @@ Claims can conflict: after a partition, both sides have assigned all buckets. Th
 then that of the lower host id. The next maps start from these *base* owners and move no bucket unnecessarily.
 
 A host without a map claims the buckets that it wants back (:mod:`.former_map`). These claims win over all others, so
-that a host that returns gets its former clients. Release 0.2.0 and older rank them last, and so do all hosts while one
-of those is a member: the claims then only fill buckets that have no owner.
+that a host that returns gets its former clients.
 
 These claims to buckets are not the claims of :mod:`.arbitration`.
 """
@@ -42,8 +41,6 @@ class HostStatement:
     :mod:`.heartbeat`).
     """
     weights: tuple[int, ...]
-    restores_buckets: bool = False
-    """Whether the host can rank the claims of returning hosts first. It is constant for one ``boot``."""
 
     @property
     def rank(self) -> tuple[int, int, int]:
@@ -102,9 +99,7 @@ def agree(
     """Compute the agreement. ``claims`` holds each host's current buckets as full bitmaps, and ``codes`` the digest of
     each slot's rule.
     """
-    ranked = sorted(statements, key=lambda each: each.rank)
-    if all(each.restores_buckets for each in statements):
-        ranked.sort(key=lambda each: each.generation > 0)
+    ranked = sorted(statements, key=lambda each: (each.generation > 0, each.rank))
     maps = []
     for slot in range(len(rules) + 1):
         weights = {statement.host: statement.weights[slot] for statement in ranked if statement.weights[slot]}

@@ -63,7 +63,7 @@ from clussvc.model.reports import Severity
 from clussvc.nlb.bucket_map import NOBODY
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, HostState
 from clussvc.nlb.mac import address_octets
-from clussvc.nlb.protocol.heartbeat import SHORT_SEQ_MAX, ConvergenceState, HostName, MapPart
+from clussvc.nlb.protocol.heartbeat import ConvergenceState, HostName, MapPart
 from clussvc.nlb.protocol.history import EventRecorder
 from clussvc.nlb.protocol.isolation import LOST_MAX, IsolationDetector
 from clussvc.nlb.protocol.local_host import LocalHost
@@ -459,23 +459,18 @@ class Convergence:
         self._negotiation.withdraw()
 
     def _rejoin_if_due(self, now_ms: int) -> bool:
-        """Drop the map and rejoin if this boot cannot continue. Return whether it did.
-
-        Either this host has sent no heartbeat for so long that others may have taken over its buckets, or a host of an
-        earlier release would take its next sequence number for a replay, and this host for dead.
+        """Drop the map and rejoin if this host has sent no heartbeat for so long that others may have taken over its
+        buckets. Return whether it did.
         """
         local, rate = self._local, self._sender.rate
         silent = rate.sent_ms is not None and now_ms >= rate.sent_ms + local.deadman_ms
-        wraps = local.seq >= SHORT_SEQ_MAX and not all(peer.heartbeat.reads_long_seq for peer in self._peers.all)
-        if not self._running or not (silent or wraps):
+        if not self._running or not silent:
             return False
         had_map = local.adopted is not None
         self._drop_map()
         self._negotiation.listen_until_ms = now_ms + local.detection_ms
         rate.sent_ms = None
-        if had_map and not silent:
-            self._negotiation.begin(now_ms, "its sequence numbers are too large for a host of an earlier release")
-        elif had_map:
+        if had_map:
             self._negotiation.begin(now_ms, f"this host sent no heartbeat for {local.deadman_ms} ms")
             self._recorder.log_event(
                 0,

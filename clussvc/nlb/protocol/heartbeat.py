@@ -29,16 +29,15 @@ cluster parameters. The states are those of :class:`ConvergenceState`.
 
 **Compact heartbeats.** The published format does not fit an MTU below 1496, and a host cannot see the MTU of a switch
 or tunnel. Every membership heartbeat is therefore also sent in a compact format of at most 797 bytes, under its own
-signature, which earlier releases drop in the kernel. It has the same fixed fields, followed by the code, current map,
-idle map and weight of each slot in use. It omits the new and ready maps, which no receiver acts on.
+signature. It has the same fixed fields, followed by the code, current map, idle map and weight of each slot in use. It
+omits the new and ready maps, which no receiver acts on.
 
-**Relaying.** A relayed heartbeat is a compact one with a feature bit. A relay request has its own signature, which
-release 0.3.0 and older drop in the kernel.
+**Relaying.** A relayed heartbeat is a compact one with a feature bit. A relay request has its own signature.
 
-**Rosters** have their own signature too, which release 0.4.0 and older drop. See :mod:`clussvc.nlb.roster`.
+**Rosters** have their own signature too. See :mod:`clussvc.nlb.roster`.
 
-**Sequence numbers** have 48 bits. The upper 16 are the upper half of the feature bits, which release 0.4.0 and older
-ignore. Extended heartbeats have only the lower 32, which merely tell recent ones apart.
+**Sequence numbers** have 48 bits. The upper 16 are the upper half of the feature bits. Extended heartbeats
+have only the lower 32, which merely tell recent ones apart.
 
 **Maps.** A map word holds a bucket bitmap if the cluster has at most 64 buckets, and otherwise a 64-bit digest of the
 bitmap. The bitmaps are then sent in as many extended heartbeats as needed, in an item that analysers show as unknown. A
@@ -89,11 +88,9 @@ NO_ADDRESS: Final = IPv4Address(0)
 
 _MARK: Final = 0x314E4C43
 """The bytes CLN1, which mark this format in the first reserved word."""
-_RESTORES_BUCKETS: Final = 1
-"""The feature bit for :attr:`MembershipHeartbeat.restores_buckets`."""
-_CAN_RELAY: Final = 2
+_ASSUMED_FEATURES: Final = 1 | 2 | 8
+"""The bits for restoring buckets, relaying and long sequence numbers. Only release 0.5.0 still reads them."""
 _RELAYED: Final = 4
-_READS_LONG_SEQ: Final = 8
 _SEQ_SHIFT: Final = 16
 """The position of the sequence number's upper bits among the feature bits."""
 _CODE_BYTES: Final = 16
@@ -224,20 +221,13 @@ class MembershipHeartbeat:
     map.
     """
     buckets: int = 60
-    restores_buckets: bool = False
-    """Whether the sender gives a returning host its former buckets. Release 0.2.0 and older do not."""
-    can_relay: bool = False
-    """Whether the sender acts on relay requests. Release 0.3.0 and older do not."""
     relayed: bool = False
     """Whether this copy was sent by another host than ``host``."""
-    reads_long_seq: bool = False
-    """Whether the sender reads sequence numbers above ``SHORT_SEQ_MAX``. Release 0.4.0 and older do not."""
 
     @property
     def features(self) -> int:
         """The encoded feature bits."""
-        bits = _RESTORES_BUCKETS * self.restores_buckets | _CAN_RELAY * self.can_relay | _RELAYED * self.relayed
-        return bits | _READS_LONG_SEQ * self.reads_long_seq | self.seq >> 32 << _SEQ_SHIFT
+        return _ASSUMED_FEATURES | _RELAYED * self.relayed | self.seq >> 32 << _SEQ_SHIFT
 
 
 def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
@@ -367,10 +357,7 @@ def _heartbeat_of(fields: Sequence[Any]) -> MembershipHeartbeat | FrameRefusal:
         agreement=agreement,
         table_code=table_code,
         buckets=buckets,
-        restores_buckets=bool(features & _RESTORES_BUCKETS),
-        can_relay=bool(features & _CAN_RELAY),
         relayed=bool(features & _RELAYED),
-        reads_long_seq=bool(features & _READS_LONG_SEQ),
     )
 
 

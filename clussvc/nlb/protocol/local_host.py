@@ -131,7 +131,6 @@ class LocalHost:
             table_code=adopted.rule_set.table_code if adopted else 0,
             map_words=tuple(map_word(bits, self.rule_set.buckets) for bits in self.claims()),
             weights=weights,
-            restores_buckets=True,
         )
         self._cached = adopted, statement
         return statement

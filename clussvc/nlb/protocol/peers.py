@@ -52,7 +52,6 @@ def peer_of(heartbeat: MembershipHeartbeat, *, received_ms: int, source: str) ->
         table_code=heartbeat.table_code,
         map_words=(*(heartbeat.current[slot] for slot in slots), heartbeat.current[DEFAULT_SLOT]),
         weights=(*(heartbeat.weights[slot] for slot in slots), heartbeat.weights[DEFAULT_SLOT]),
-        restores_buckets=heartbeat.restores_buckets,
     )
     idle = (*(heartbeat.idle[slot] for slot in slots), heartbeat.idle[DEFAULT_SLOT])
     return PeerHost(heartbeat=heartbeat, received_ms=received_ms, source=source, statement=statement, idle=idle)

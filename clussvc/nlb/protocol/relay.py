@@ -59,7 +59,7 @@ class HeartbeatRelay:
         peers = self._peers(now_ms, local.detection_ms)
         direct = self._direct(now_ms, self._overdue_ms)
         missing = frozenset(peers).union(*(heartbeat.members for heartbeat in peers.values())) - direct - {local.id}
-        relays = frozenset(host for host in direct & peers.keys() if peers[host].can_relay)
+        relays = frozenset(direct & peers.keys())
         if missing and relays:
             self._seq += 1
             request = RelayRequest(

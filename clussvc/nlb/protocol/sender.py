@@ -89,9 +89,6 @@ class NlbHeartbeatSender:
             agreement=agreement.value if agreement else 0,
             table_code=mine.table_code,
             buckets=buckets,
-            restores_buckets=mine.restores_buckets,
-            can_relay=True,
-            reads_long_seq=True,
         )
 
     def _map_part(self) -> MapPart:

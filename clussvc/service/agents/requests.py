@@ -3,7 +3,7 @@
   ======================================  =====================================================================
   request                                 reply
   ======================================  =====================================================================
-  shared                                  success if the functional level has node attributes
+  shared                                  success, which shows that the service is reachable
   quorum                                  1 or 0
   get NODE LIFETIME NAME                  the value; an empty NODE is this node
   set NODE LIFETIME NAME VALUE DELAY      nothing, after the commit
@@ -29,7 +29,7 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import encodable
-from clussvc.model.resources.node_attributes import ATTRIBUTES_LEVEL, attributes_of
+from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from clussvc.model.view import LiveView
@@ -62,11 +62,9 @@ class AgentRequests:
         quorate, config = self.catch_up(), self._access.config()
         match request:
             case ["shared"]:
-                return 0 if config.level >= ATTRIBUTES_LEVEL else NOT_FOUND, ""
+                return 0, ""
             case ["quorum"]:
                 return 0, str(int(quorate))
-            case ["switchover", *_] if config.level < ATTRIBUTES_LEVEL:
-                return NOT_FOUND, ""
             case _ if not quorate:
                 return NOT_CONNECTED, "this node has no quorum"
             case ["id"]:

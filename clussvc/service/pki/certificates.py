@@ -5,9 +5,6 @@ the same on all nodes, because a join token identifies it by fingerprint. Only t
 nodes fetch it with the request that joining machines use, which every member answers. The CA key stays the same, so the
 old and new CA certificates validate the same certificates, and the order of the switch does not matter.
 
-Releases below functional level 1 do not support this, and would attribute a token with another CA certificate to
-another cluster. The CA certificate is not renewed while such a release may take part.
-
 A wrong clock does no harm, because a certificate is only ever replaced by one that expires later.
 
 Renewal is certificate rotation with unchanged keys. :mod:`clussvc.service.pki.key_rotation` replaces the keys too.
@@ -108,10 +105,7 @@ class CertificateManager:
             log.warning("certificate.not-renewed", because=problem)
         for whose, end in self.expiry_dates().items():
             if end - today() < WARN_BELOW:
-                reason = (
-                    problem
-                    or "it is renewed once every node runs this release and 'cluster upgrade finish' has been run"
-                )
+                reason = problem or "the coordinator renews it while the cluster has quorum"
                 self._warn(f"the certificate of the {whose} expires on {end:%Y-%m-%d}: {reason}")
 
     def poll(self, now: datetime.datetime) -> None:

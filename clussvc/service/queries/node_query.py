@@ -81,7 +81,6 @@ from clussvc.membership.connectivity import reported_interface
 from clussvc.membership.links.description import describe_faults
 from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
-from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.records import GAP
 from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
@@ -167,13 +166,8 @@ class NodeQueries:
         except (OSError, ValueError, ClusterError) as error:
             if was_stopped(node):
                 return {"silent": "its service is stopped"}
-            if self._access.config().level == 0:
-                return {"silent": f"it does not respond, or runs an earlier release ({error})"}
             reason = f"it sends heartbeats, but does not answer on TCP port {node.port} ({error})"
             return {"silent": reason, "no_reply": isinstance(error, OSError)}
-        if "lines" in answer and not answer.get("redacted"):
-            # An earlier release recognises fewer secrets.
-            answer["lines"] = [*map(self._access.redactor().log_line, answer["lines"])]
         least_ms, most_ms = answer["left_ms"] - back_ms, answer["came_ms"] - sent[0]
         # Report no offset if the clocks may agree, since one direction of the round trip may have been slower.
         return {**answer, "ahead_ms": 0 if least_ms <= 0 <= most_ms else (least_ms + most_ms) // 2}
@@ -244,11 +238,10 @@ class NodeQueries:
 
     def _machine(self, question: Payload) -> Payload:
         disks = self._disks() if question.get("devices") else ()
-        multipath = self._access.config().level >= MULTIPATH_LEVEL
         return {
             **inventory(self._node_config.run),
             **link_timer_facts(self._node_config.addresses),
-            "disks": {each: reports_reservations(each, multipath=multipath) for each in disks},
+            "disks": {each: reports_reservations(each) for each in disks},
             "lost_paths": self._lost_paths(),
             "self_fence": bool(self._self_fence_entries()),
             "shortcomings": self._access.shortcomings(),

@@ -30,8 +30,6 @@ CHECK_INTERVAL_S: Final = 2.0
 RETRY_S: Final = 5.0
 """Minimum interval between self-fencing attempts, in case the machine survives the first one."""
 DETAIL_LENGTH_MAX: Final = 1_000
-OLD_RELEASES: Final = ("0.2.", "0.3.", "0.4.")
-"""Their monitors know only the methods of the node file."""
 
 log = structlog.get_logger()
 
@@ -57,8 +55,6 @@ class SelfFencing:
         self._stopped = False
         self._used_s: float | None = None
         self._wake = threading.Event()
-        self.monitors_release = ""
-        """The release of the monitors that an in-place restart has kept."""
 
     def open(self, config: Config | None, timing: Timing) -> tuple[str, ...]:
         """Arm the node file's methods, or those of the previous process. Returns the problems of the former."""
@@ -139,16 +135,13 @@ class SelfFencing:
 
     def _describe(self, findings: Findings) -> dict[str, Any]:
         watchdog = next((method for method in findings.methods if method.kind == "watchdog"), None)
-        problems = list(findings.problems)
-        if self.monitors_release.startswith(OLD_RELEASES) and findings.methods and not self.of_file.methods:
-            problems.append("its resource monitors run an earlier release, so only the service self-fences")
         return {
             "setting": self._setting,
             "methods": sorted({method.kind for method in findings.methods}),
             "watchdog": str(watchdog.device) if watchdog else "",
             "timeout_s": watchdog.timeout_s if watchdog else 0,
             "node_file": bool(self.of_file.methods),
-            "detail": head("; ".join(problems), DETAIL_LENGTH_MAX),
+            "detail": head("; ".join(findings.problems), DETAIL_LENGTH_MAX),
         }
 
     @property

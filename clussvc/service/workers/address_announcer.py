@@ -90,11 +90,6 @@ class AddressAnnouncer:
             f"the cluster has this node at {', '.join(known.addresses)} port {known.port}, but its configuration file "
             f"has {', '.join(self._endpoint.addresses)} port {self._endpoint.port}"
         )
-        if config.level < 1:
-            return (
-                f"{message}; nodes of this release are notified, but older nodes and additional networks use the new "
-                "addresses only after 'cluster upgrade finish'"
-            )
         return message if self._is_member() else ""
 
     def _run(self) -> None:
@@ -116,7 +111,7 @@ class AddressAnnouncer:
                 answer = announce_addresses(int(node), address, port, self.tls, message).decode(errors="replace")
                 break
             except (OSError, ClusterError) as error:
-                answer = f"it does not accept address announcements ({error}); it may run an earlier release"
+                answer = f"it does not accept address announcements ({error})"
         if self._answers.get(node) != answer:
             self._answers[node] = answer
             if answer:

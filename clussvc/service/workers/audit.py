@@ -1,7 +1,7 @@
 """Audit trail: sign-ins, console links, backups and certificates, recorded as ``audit.*`` events.
 
-An entry goes into the cluster's event history. While that is impossible (no quorum, or a functional level below 2), it
-is written to this node's service log at once and added to the history later.
+An entry goes into the cluster's event history. While that is impossible for lack of quorum, it is
+written to this node's service log at once and added to the history later.
 """
 
 from __future__ import annotations
@@ -22,7 +22,6 @@ from clussvc.model.service_log.lines import format_time
 from clussvc.model.user_input.text import sanitize
 from clussvc.ports import Clock, ClusterAccess
 
-LEVEL: Final = 2
 PENDING_MAX: Final = 200
 """Maximum number of entries that wait for quorum. Older ones remain only in the service log."""
 TIMEOUT_MS: Final = 3_000
@@ -55,7 +54,7 @@ class AuditTrail:
         update = RecordAudit(action=action, message=sanitize(message, keep=""), node=node, warning=warning)
         entry = _Entry(RequestId(urandom(12).hex()), update, author)
         if self._is_within_limit(action, author.who):
-            if self._can_commit(config) and self._commit(entry):
+            if self._access.view().holds_quorum and self._commit(entry):
                 return
             late = f"At {format_time(self._clock.wall_ms())}: {update.message}"
             self._pending.append(replace(entry, update=replace(update, message=late)))
@@ -72,7 +71,7 @@ class AuditTrail:
 
     def update_config(self, config: Config) -> None:
         """Add the pending entries to the history if that is possible now. Does not block."""
-        if self._pending and self._can_commit(config) and self._flushing.acquire(blocking=False):
+        if self._pending and self._access.view().holds_quorum and self._flushing.acquire(blocking=False):
             threading.Thread(target=self._flush, name="audit", daemon=True).start()
 
     def _flush(self) -> None:
@@ -81,9 +80,6 @@ class AuditTrail:
                 self._pending.popleft()
         finally:
             self._flushing.release()
-
-    def _can_commit(self, config: Config) -> bool:
-        return config.level >= LEVEL and self._access.view().holds_quorum
 
     def _commit(self, entry: _Entry) -> bool:
         refusal = self._access.execute(entry.update, request=entry.request, author=entry.author, timeout_ms=TIMEOUT_MS)

@@ -1,7 +1,7 @@
 """Fencing history: records the actions of this node's fence devices as events, in order and without delaying them.
 
 A record is retried until the Raft log accepts it, so a fencing action that cost this node its quorum is recorded when
-quorum returns. Below functional level 2 the Raft log has no such entry, and only the service log has the record.
+quorum returns.
 
 The fence history is read with ``cluster events``.
 """
@@ -30,9 +30,8 @@ log = structlog.get_logger()
 class FenceRecorder:
     """A bounded queue of records, with a thread that starts at the first one."""
 
-    def __init__(self, execute: Callable[[RecordFencing, RequestId], Report | None], level: Callable[[], int]) -> None:
+    def __init__(self, execute: Callable[[RecordFencing, RequestId], Report | None]) -> None:
         self._execute = execute
-        self._level = level
         self._pending: queue.Queue[RecordFencing] = queue.Queue(PENDING_MAX)
         self._stopped = threading.Event()
         self._lock = threading.Lock()
@@ -40,8 +39,6 @@ class FenceRecorder:
 
     def record(self, note: RecordFencing) -> None:
         """Queue a record. Does not block, and may be called from any thread."""
-        if self._level() < 2:
-            return
         with self._lock:
             if self._thread.ident is None:
                 self._thread.start()

@@ -173,7 +173,7 @@ def test_a_switch_is_recorded_once_when_the_quorum_returns(monkeypatch: pytest.M
         requests.append((note.step, request))
         return no_quorum("NODE1", "a test") if len(requests) < 3 else None
 
-    recorder = fence_recorder.FenceRecorder(execute, lambda: 2)
+    recorder = fence_recorder.FenceRecorder(execute)
     for step in ("off", "on"):
         recorder.record(RecordFencing(node=2, device="A", step=step, because="a test"))
     wait_until(lambda: len(requests) == 4)

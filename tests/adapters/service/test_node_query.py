@@ -109,7 +109,6 @@ def test_validation_suspects_the_mtu_if_only_heartbeats_arrive(nodes, monkeypatc
 
     (network,) = (finding for finding in found if finding["area"] == "networks")
     assert network["level"] == "fail" and "NODE2" in network["text"] and "MTU" in network["remedy"]
-    assert "earlier release" not in str(found)
 
 
 @pytest.mark.parametrize(("program", "is_missing"), [("/no/such", True), ("./relative", True), ("/bin/sh", False)])

@@ -92,7 +92,7 @@ def test_the_check_of_a_script_runs_in_the_inspector_process(inspector, tmp_path
     assert problem == f"{inspector._process.pid} 80"
 
 
-@pytest.mark.parametrize("asked", [b'{"ask": "declarations"}\n', b'{"ask": "decl'])
+@pytest.mark.parametrize("asked", [b'{"ask": "obstacles", "resources": []}\n', b'{"ask": "obst'])
 def test_the_death_of_the_service_leaves_no_traceback_in_its_log(asked):
     nobody, answers = os.pipe()
     os.close(nobody)

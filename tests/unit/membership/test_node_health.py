@@ -132,8 +132,7 @@ def test_a_stall_of_the_network_is_no_reason_to_withdraw(profile: str) -> None:
         assert not node.health.must_withdraw(timing, now_ms)
 
 
-def test_peers_of_an_older_release_count_as_healthy_if_their_index_is_ahead() -> None:
-    """They never set the healthy flag."""
+def test_peers_without_the_flag_count_as_healthy_if_their_index_is_ahead() -> None:
     node = HealthHarness(peer_fields={N2: {"index": 10}, N3: {"index": 10}})
     node.run(20_000, NO_LEADER)
     assert not node.must_withdraw

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.membership.timing_advice import TimingMeasured, advise
-from clussvc.model.settings import FAST, LAN, WAN
+from clussvc.model.settings import FAST, LAN
 
 
 def measured(*, interval_ms: int = 100, sent: int = 0, core: int = 0, gap_ms: int = 100) -> TimingMeasured:
@@ -38,9 +38,9 @@ def test_the_fastest_profile_that_tolerates_the_measurements_is_recommended(
 
 
 def test_an_unsuitable_profile_is_explained_with_measured_and_tolerated_delays() -> None:
-    fast, lan, wan = advise(measured(gap_ms=190, core=30), level=1)
+    fast, lan, *_ = advise(measured(gap_ms=190, core=30))
 
-    assert [one.profile for one in (fast, lan, wan)] == [FAST.profile, LAN.profile, WAN.profile]
+    assert [one.profile for one in (fast, lan)] == [FAST.profile, LAN.profile]
     assert fast.because == (
         "heartbeats were up to 90 ms late, and it tolerates 40 ms; "
         "the service was up to 30 ms late, and it tolerates 25 ms"

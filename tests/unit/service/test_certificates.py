@@ -73,7 +73,7 @@ def authority() -> Authority:
 def shake_hands(server: Place, client: Place, *, dates: bool = False) -> NodeIdentity:
     """Perform a TLS handshake in memory and return the server's identity. Raises ssl.SSLError.
 
-    With ``dates``, both sides check the validity period, as release 0.1.0 does.
+    With ``dates``, both sides check the validity period, as other programs do.
     """
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
     contexts = server_context(**server.tls(), require_client=True), client_context(**client.tls())
@@ -141,14 +141,14 @@ def test_all_nodes_converge_on_one_ca_certificate(tmp_path: Path, authority: Aut
 
 
 def test_an_approaching_expiry_is_reported(tmp_path: Path, authority: Authority, monkeypatch) -> None:
-    """The CA certificate cannot be renewed while an older release takes part."""
+    """The CA certificate is not renewed by a node that is not the coordinator."""
     place = Place(tmp_path / "1", authority, 1)
     set_date(monkeypatch, FOUNDED + 9.5 * YEAR)
     place.keeper.check()
 
     assert len(place.warnings) == 1
     assert "authority expires on" in place.warnings[0]
-    assert "upgrade finish" in place.warnings[0]
+    assert "coordinator" in place.warnings[0]
 
 
 def test_checks_follow_the_date(tmp_path: Path, authority: Authority, monkeypatch) -> None:

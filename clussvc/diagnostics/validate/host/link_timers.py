@@ -33,7 +33,6 @@ def link_timer_findings(config: Config, answers: Answers) -> Iterator[Problem]:
         if error := facts.get("link_timers_error"):
             text = f"The bonds and bridges of {node} were not checked: {error}."
             yield Subject("network", "node", node).warning("not-checked", text, "Check them with: ip -details link")
-        # Nodes of earlier releases report no timers.
         stacks = {place: stack for place, stack in enumerate(facts.get("link_timers", ())) if place in internal}
         timers = {(timer["link"], timer["mechanism"]): timer for stack in stacks.values() for timer in stack}
         for timer in timers.values():
@@ -63,8 +62,6 @@ def _lease_advice(config: Config, gap_ms: int | None) -> str:
     """Return the end of a remedy. No lease beyond those of ``auto`` is advised, because it slows every failover."""
     for lease_ms in range(STEPS_MS[0], STEPS_MS[-1] + 1, 100):
         if gap_ms is not None and gap_ms <= delay_max_ms(timing_for_lease(lease_ms)):
-            if config.level < 2:
-                return ", or choose a slower timing profile."
             setting = f"MinimumLease={lease_ms}" if config.timing.adaptive else f"TimingProfile={lease_ms}ms"
             return f", or accept slower failovers: cluster config set {setting}"
     return "."

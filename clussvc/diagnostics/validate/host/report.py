@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from clussvc.compat.answers import lacks_topic
 from clussvc.diagnostics.snapshot import Answers
 from clussvc.diagnostics.validate.host import network, system
 from clussvc.diagnostics.validate.host.facts import HostFacts, Needs
@@ -44,13 +43,10 @@ def host_findings(answers: Answers, up: Collection[str]) -> Iterator[Problem]:
     for name, answer in answers.items():
         for row in answer.get("host_findings", ()):
             level = Level.PASS if row["level"] == Level.PASS else Level.WARNING
-            code = row.get("code", "host-warning")  # Releases up to 0.3.0 send none.
-            machines.setdefault((row["area"], level, code, row["text"], row["remedy"]), []).append(name)
+            machines.setdefault((row["area"], level, row["code"], row["text"], row["remedy"]), []).append(name)
         if "silent" in answer and name in up:
-            earlier = lacks_topic(answer["silent"], "host")
-            text = f"The host was not checked: {'it runs an earlier release' if earlier else answer['silent']}"
-            remedy = "Validate again after the upgrade." if earlier else "Validate again."
-            machines.setdefault(("system", Level.WARNING, "not-checked", text, remedy), []).append(name)
+            text = f"The host was not checked: {answer['silent']}"
+            machines.setdefault(("system", Level.WARNING, "not-checked", text, "Validate again."), []).append(name)
     for (area, level, code, text, remedy), sharing in machines.items():
         names = ", ".join(sharing)
         yield Subject(area, "node", names).result(level, code, names, remedy, cause=text)

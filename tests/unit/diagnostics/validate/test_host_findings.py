@@ -9,12 +9,11 @@ from clussvc.resource_manager.hooks.results import HostServer
 
 
 def test_shared_findings_are_merged_and_none_is_a_failure():
-    finding = {"level": "fail", "area": "boot", "text": "Something.", "remedy": "Fix it."}
+    finding = {"level": "fail", "area": "boot", "code": "host-warning", "text": "Something.", "remedy": "Fix it."}
     answers = {
         "A": {"host_findings": [finding]},
         "B": {"host_findings": [finding]},
-        "OLD": {"silent": "it cannot answer (KeyError: 'host')"},
-        "OLD-SURVEY": {},
+        "C": {"silent": "it does not answer"},
         "DOWN": {"silent": "it is unreachable"},
     }
 
@@ -22,7 +21,7 @@ def test_shared_findings_are_merged_and_none_is_a_failure():
 
     assert [(each.level, each.sentence) for each in found] == [
         ("warning", "A, B: Something."),
-        ("warning", "OLD: The host was not checked: it runs an earlier release."),
+        ("warning", "C: The host was not checked: it does not answer."),
     ]
 
 

@@ -31,7 +31,7 @@ def test_a_maximum_lease_that_is_exceeded_or_too_short_is_reported():
     assert "only to the profile auto" in str(exceeded)
 
 
-def test_a_tolerated_stall_or_an_earlier_release_causes_no_warning():
+def test_a_tolerated_stall_or_a_silent_node_causes_no_warning():
     assert warnings(FIXED, worst_stall_ms=tolerated_pause_ms(LAN)) == warnings(FIXED) == []
 
 

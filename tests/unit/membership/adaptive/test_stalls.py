@@ -30,24 +30,23 @@ def test_a_shorter_stall_does_not_replace_one_that_is_still_to_be_reported():
 
 
 @pytest.mark.parametrize(
-    ("stall_ms", "level", "advice"),
+    ("stall_ms", "advice"),
     [
-        (1_200, 2, "TimingProfile=vm or TimingProfile=1600ms would tolerate that. A group with FailoverDelay=3 "),
-        (9_000, 2, "TimingProfile=cloud or TimingProfile=10400ms would tolerate that."),
-        (90_000, 2, "No timing profile tolerates that. A group with FailoverDelay=92 "),
-        (1_200, 1, "overloaded. TimingProfile=wan would tolerate that."),
+        (1_200, "TimingProfile=vm or TimingProfile=1600ms would tolerate that. A group with FailoverDelay=3 "),
+        (9_000, "TimingProfile=cloud or TimingProfile=10400ms would tolerate that."),
+        (90_000, "No timing profile tolerates that. A group with FailoverDelay=92 "),
     ],
 )
-def test_the_message_names_what_the_level_offers(stall_ms, level, advice):
-    message = describe_stall("N1", Stall(at_ms=0, stall_ms=stall_ms, timing=LAN, unreported=0), level=level)
+def test_the_message_names_the_settings_that_help(stall_ms, advice):
+    message = describe_stall("N1", Stall(at_ms=0, stall_ms=stall_ms, timing=LAN, unreported=0))
 
     assert message.startswith(f"N1 stalled for {stall_ms} ms")
     assert advice in message
-    assert ("FailoverDelay" in message) == (level == 2)
+    assert "FailoverDelay" in message
 
 
 def test_auto_advises_waiting_instead_of_a_longer_lease():
-    message = describe_stall("N1", Stall(at_ms=0, stall_ms=1_200, timing=auto_timing(200), unreported=0), level=4)
+    message = describe_stall("N1", Stall(at_ms=0, stall_ms=1_200, timing=auto_timing(200), unreported=0))
 
     assert "FailoverDelay=measured" in message
     assert "Lease" not in message and "TimingProfile" not in message

@@ -285,8 +285,3 @@ def test_a_restart_in_place_neither_repeats_nor_loses_events(process: HostProces
     for text in ("before the restart", "during the restart"):
         process._log_event(5, text)
         assert [text] == logged_by_new_service(process._reply_to, tmp_path)
-
-
-def test_the_old_events_of_a_host_of_an_earlier_release_are_skipped(tmp_path: Path) -> None:
-    notes = [{"number": 1, "at_ms": 1, "id": 5, "text": "old"}, {"number": 2, "at_ms": 2**60, "id": 5, "text": "new"}]
-    assert ["new"] == logged_by_new_service(lambda request: {"notes": notes[request["after"] :]}, tmp_path)

@@ -84,12 +84,10 @@ HEARTBEATS = st.builds(
     generation=U32,
     boot=st.integers(1, 2**64 - 1),
     seq=st.integers(1, 2**48 - 1) | st.just(2**32),
-    reads_long_seq=st.booleans(),
     draining=st.booleans(),
     agreement=U64,
     table_code=U32,
     buckets=st.integers(1, 2**16 - 1),
-    restores_buckets=st.booleans(),
 )
 SAMPLE = MembershipHeartbeat(
     host=HostId(3),
