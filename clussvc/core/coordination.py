@@ -25,7 +25,7 @@ from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes, with_pending_fences
 from clussvc.membership.rate_limit import RateLimiter
-from clussvc.membership.regroup import end_waits
+from clussvc.membership.regroup import end_waits, outdated_nodes
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
@@ -124,7 +124,9 @@ class CoordinatorRole:
 
     def _decide(self, config: Config, fenced: list[Update]) -> Coordination:
         context, quorum, now_ms = self._context, self._quorum, self._context.now_ms
-        blocked = self._fencing.blocked_nodes(config, context.table, now_ms)
+        outdated = outdated_nodes(config, context.table, now_ms)
+        self._health.report_outdated(config, outdated)
+        blocked = {**outdated, **self._fencing.blocked_nodes(config, context.table, now_ms)}
         cut_off = still_fenced_nodes(config, context.table, now_ms)
         unavailable = {**self._health.links.unfit, **cut_off, **self._health.unhealthy_nodes(config), **blocked}
         request = context.admission.open_request

@@ -48,6 +48,7 @@ class HealthSupervisor:
         self.own = NodeHealth(context.node, probe)
         self.links = LinkSupervisor(context, quorum)
         self.diagnosis = LinkDiagnosis()
+        self._outdated_boots: dict[NodeId, int] = {}
         self._silent_until_ms = context.now_ms
         """Until when peers may still report the heartbeats that this node has suppressed as missing."""
         self._history = LinkHistory()
@@ -251,6 +252,16 @@ class HealthSupervisor:
                 self._report(ReportNodeFault(node=node, because=text))
         self._report_clones(labels)
         self._propose_event()
+
+    def report_outdated(self, config: Config, outdated: Mapping[NodeId, str]) -> None:
+        """Record the nodes that are not admitted because of their release, once for each start of their service."""
+        for node, reason in outdated.items():
+            heartbeat = self._context.table.last(node)
+            assert heartbeat is not None
+            if self._outdated_boots.get(node) != heartbeat.boot:
+                self._outdated_boots[node] = heartbeat.boot
+                text = f"{config.node_name(node)} is not admitted, because {reason}. Upgrade clussvc on it"
+                self._report(ReportNodeFault(node=node, because=text))
 
     def _report_clones(self, labels: Mapping[NodeId, NodeLabel]) -> None:
         """Record each clone once. The first peer does, because a node never receives its own clone's heartbeats."""

@@ -412,7 +412,7 @@ class FenceCoordinator:
 
 
 def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[NodeDown]:
-    """Return a NodeDown for each node that requests readmission but must wait for a fence device."""
+    """Return a NodeDown for each node that requests readmission but is not admitted, with the reason in ``blocked``."""
     return [
         NodeDown(
             node=node,

@@ -137,6 +137,12 @@ class Heartbeat:
     """
     notes: tuple[PeerNote, ...] = ()
 
+    def may_support(self, level: int) -> bool:
+        """Return False if the heartbeat proves that the sender's release does not support this functional level."""
+        if self.level >= level:
+            return True
+        return self.level == LEVEL_IN_FLAGS_MAX and not all(report.seq for report in self.reports)
+
     def receives(self, node: NodeId, within_ms: int) -> bool:
         """Return whether the sender reports a heartbeat from ``node`` that is at most this old."""
         for report in self.reports:

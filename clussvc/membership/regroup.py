@@ -307,6 +307,18 @@ def admit(
     return tuple(found)
 
 
+def outdated_nodes(config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
+    """Return the nodes that request admission although they could not read the log, each with the reason."""
+    outdated = {}
+    for member in config.nodes.values():
+        heartbeat = table.last(member.id)
+        if heartbeat is None or heartbeat.may_support(config.level):
+            continue
+        if requests_readmission(config, table, member, now_ms):
+            outdated[member.id] = f"its release does not support the cluster's functional level {config.level}"
+    return outdated
+
+
 def requests_readmission(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
     """Return whether the node has an unanswered admission request.
 

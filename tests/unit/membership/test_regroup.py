@@ -9,7 +9,7 @@ import pytest
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import NodeDown, NodeUp, Proposal
 from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, level_blocker
+from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, level_blocker, outdated_nodes
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
@@ -120,6 +120,32 @@ def test_a_restarted_node_that_requests_admission_is_admitted(hearing: RegroupHa
 
     ups = admit(hearing.config, hearing.coordinator, node=N1, own=None, now_ms=hearing.now_ms, wall_ms=0)
     assert [(up.node, up.boot, up.attempt) for up in ups] == [(N3, 2, 1)]
+
+
+@pytest.mark.parametrize(
+    ("cluster_level", "supported", "has_heard_all", "is_outdated"),
+    [
+        (LEVEL_MAX, LEVEL_MAX, True, False),
+        (LEVEL_MAX, LEVEL_MAX, False, False),
+        (LEVEL_MAX, LEVEL_MIN, True, True),
+        (LEVEL_MIN, LEVEL_MIN, True, False),
+        (LEVEL_MIN, LEVEL_MIN, False, False),
+        (LEVEL_MIN, LEVEL_MIN - 1, True, True),
+        (LEVEL_MIN, LEVEL_MIN - 2, False, True),
+    ],
+)
+def test_a_node_below_the_level_of_the_cluster_is_outdated(
+    hearing, cluster_level, supported, has_heard_all, is_outdated
+):
+    """A node of release 0.5.0 announces level 3 while one of its peers is down, and must be admitted all the same."""
+    hearing.config = replace(hearing.config, level=cluster_level)
+    new = acquainted_speaker(2, supported) if has_heard_all else HeartbeatPeer(N3, (N1, N2), boot=2, level=supported)
+    hearing.receive(new, NodePhase.STARTING, for_ms=STEP_MS)
+    assert not outdated_nodes(hearing.config, hearing.coordinator, hearing.now_ms)
+
+    hearing.receive(new, NodePhase.ASKING, attempt=1, for_ms=STEP_MS)
+
+    assert is_outdated == (N3 in outdated_nodes(hearing.config, hearing.coordinator, hearing.now_ms))
 
 
 @pytest.mark.parametrize(("until_s", "admitted"), [(7_000, False), (73 * 365 * 86_400, True)])
