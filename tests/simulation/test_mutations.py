@@ -34,7 +34,7 @@ KNOWN_SEEDS = {
     "no backoff": 1,
     "takeover after half a lease": 3,
     "restored disk not detected": 1,
-    "cloned disk taken over": 3,
+    "cloned disk taken over": 1,
     "rival owner followed": 1,
     "virtual voter confirms all": 11,
     "claim without a round trip": 1,

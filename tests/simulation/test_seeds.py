@@ -67,8 +67,6 @@ STATUS_REGRESSIONS = (
     1949,
     # Without a leader, a member showed its own running resource as offline.
     1261,
-    # The coordinator showed the stopped resources of a node that only the others heard as online.
-    50_694,
     # A node was admitted twice after a short power loss, and its report dated only the second loss.
     10_701_569,
     # An instance was removed, and added again after a rename of its group. The checker had missed the removal.

@@ -51,6 +51,12 @@ def _scripted(kind: str, nodes: int = 2) -> ScenarioFactory:
     return repeated(kind, every_ms=13_000, for_ms=(50, 1_500), log=LEASES, nodes=nodes)
 
 
+def _copy_of_a_quiet_log(seed: int) -> Scenario:
+    """Copy the disk after the reports of the first starts. A standby also refuses a copy that lacks applied entries."""
+    scenario = _scripted("standby sees a copy")(seed)
+    return replace(scenario, steps=(replace(scenario.steps[0], at_ms=10_000),))
+
+
 def draw_disk_copies(seed: int, *, nodes: int | None = None) -> Scenario:
     """Generate a scenario in which the quorum disk is restored, cloned or split."""
     rng = random.Random(f"disk copies of {seed}")
@@ -188,7 +194,7 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         description="A standby takes over a copy of the disk, on which the owner's slot never changes.",
         caught_as=frozenset({"one disk owner", *_OWNERSHIP_RULES}),
         broken=broken_by((election, "is_stale", lambda slots, owner, counter: False)),
-        scenario=_scripted("standby sees a copy"),
+        scenario=_copy_of_a_quiet_log,
         seeds_max=10,
     ),
     Mutation(
