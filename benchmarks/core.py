@@ -31,6 +31,7 @@ from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import Batch, CreateCluster, CreateGroup, OnlineGroup, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
     BringOnline,
     EverythingTerminated,
@@ -40,6 +41,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.settings import LAN
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.service.runtime import EVENTS_PER_TURN_MAX
 
 WALL_MS = 1_767_225_600_000
@@ -59,6 +61,8 @@ class Bench:
             admin_port=0,
             utc_offset_min=0,
             group=GroupId("cluster-group"),
+            level=LEVEL_MAX,
+            types=built_in_declarations(),
         )
         self.now_ms = 1_000
         self.core = NodeCore(

@@ -16,7 +16,10 @@ from clussvc.global_update.updates import NodeDown, Proposal
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.catalogue import built_in_declarations
 
 NODES, GROUPS, RESOURCES, REPEATS = 8, 300, 1_000, 21
 NOW_MS = 1_767_225_600_000
@@ -58,6 +61,8 @@ def cluster(*, placed: bool) -> Config:
     return Config(
         cluster=ClusterId("benchmark"),
         name="BENCHMARK",
+        level=LEVEL_MAX,
+        types={info.name.casefold(): RegisteredType(declaration=info) for info in built_in_declarations()},
         nodes={node.id: node for node in nodes},
         groups={group.id: group for group in groups},
         resources={resource.id: resource for resource in resources},

@@ -23,6 +23,8 @@ from clussvc.resource_manager.state_machine import LocalResource
 RETURN_MS = 30_000
 """How long a suspension outlasts the group's FailoverDelay, for failure detection and readmission."""
 
+_latest: list[tuple[object, bool]] = []
+
 
 def suspension_limit_ms(config: Config, group: Group) -> int:
     """Return how long the group may stay suspended; 0 if it is terminated instead.
@@ -41,13 +43,23 @@ def disk_obstacle(config: Config, group: Group) -> str:
 
     Their monitors act independently. A process that writes after the disk is frozen can be neither frozen nor killed.
     """
-    if not any(known.declaration.package for known in config.types.values()):
+    if not _has_package_types(config):
         return ""
     resources = list(config.resources_of(group.id))
     packages = {type_of(config, resource).package for resource in resources}
     if len(packages) > 1 and any(is_disk(config, resource) for resource in resources):
         return f"it has a disk, and the package {max(packages)} runs in another resource monitor"
     return ""
+
+
+def _has_package_types(config: Config) -> bool:
+    """Return whether any type comes from a package. The latest result is kept, because one entry may ask per group."""
+    for types, has_packages in _latest:
+        if types is config.types:
+            return has_packages
+    has_packages = any(known.declaration.package for known in config.types.values())
+    _latest[:] = [(config.types, has_packages)]
+    return has_packages
 
 
 def _own_limit_ms(config: Config, group: Group) -> int:
