@@ -9,7 +9,7 @@ import shlex
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetLevel, SetResourceWarning
+from clussvc.global_update.updates import SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.reports import Severity
 from cluster_cli import nlb_main
@@ -22,9 +22,7 @@ RULES = '/rule:"All 80 TCP Multiple None probe=tcp" /rule:"All 443 TCP Multiple 
 
 
 @pytest.fixture
-def access(request, monkeypatch):
-    if hasattr(request, "param"):
-        monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", request.param)
+def access():
     return FakeAccess()
 
 
@@ -213,16 +211,6 @@ def test_a_farm_that_shares_something_needs_quorum(run, access, change):
 
 def test_a_failover_group_needs_quorum(run):
     assert "not a parallel group" in run("cluster group set 'Cluster Group' QuorumRequired=0")[1]
-
-
-@pytest.mark.parametrize("access", [3], indirect=True)
-def test_a_farm_of_an_earlier_release_keeps_its_guarantee(run, access):
-    assert "Write Network" in run("cluster resource set FARM 'PortRules=All 80 TCP Multiple ClassC'")[1]
-
-    assert access.execute(SetLevel(level=4)) is None
-
-    assert not any(group.autonomous for group in access.config().groups.values())
-    assert re.search("QuorumRequired +1", run("cluster group FARM /prop")[1])
 
 
 @pytest.mark.parametrize("affinity", ["ClassC", "class c 30", "'Class C'"])

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from clussvc.membership.fence_levels import fence_levels
-from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from tests.cli import fake_access
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
@@ -19,9 +19,9 @@ QUESTION = "have the same Order"
 CREATE = "/create /node:NODE2 /agent:fence_ipmilan /priv ip=192.0.2.9"
 
 
-@pytest.fixture(autouse=True, params=[1, 2])
-def _earlier_level(request, monkeypatch):
-    monkeypatch.setattr(fake_access, "LEVEL_MAX", request.param)
+@pytest.fixture(autouse=True)
+def _previous_level(monkeypatch):
+    monkeypatch.setattr(fake_access, "LEVEL_MAX", LEVEL_MIN)
 
 
 @pytest.fixture

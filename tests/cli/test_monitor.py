@@ -17,8 +17,6 @@ from dataclasses import replace
 import pyte
 import pytest
 
-from clussvc.admin.handlers import registry
-from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.server import AdminServer
 from clussvc.model.user_input.text import width
 from cluster_cli.monitor.layout import Cursor, MonitorData, cut, page, wrapped
@@ -227,22 +225,6 @@ def test_a_dumb_terminal_gets_the_view_once(socket):
         assert made.process.wait(10) == 0
     finally:
         made.end()
-
-
-def test_a_node_of_an_earlier_release_is_reported(access, tmp_path, monkeypatch):
-    class Earlier(ClusterHandler):
-        overview = None
-
-    monkeypatch.setitem(registry.HANDLERS, "Cluster", Earlier)
-    server = AdminServer(access, tmp_path / "admin.sock")
-    server.start()
-    made = EmulatedTerminal(tmp_path / "admin.sock")
-    try:
-        made.until("The node runs an earlier release")
-        assert made.process.wait(10) != 0
-    finally:
-        made.end()
-        server.stop()
 
 
 @pytest.mark.suite("services")

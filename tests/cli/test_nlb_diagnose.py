@@ -9,15 +9,14 @@ from tests.cli.test_screens import PROGRAMS
 
 
 @pytest.mark.parametrize(
-    ("reply", "exit_code"),
+    "reply",
     [
-        ({"status": {}, "detail": "The host did not answer in time"}, 235),
-        ({"status": {}, "silent": "it is busy with other queries"}, 235),
-        ({"status": {}, "silent": "it cannot answer (KeyError: 'nlb')"}, 0),
+        {"status": {}, "detail": "The host did not answer in time"},
+        {"status": {}, "silent": "it is busy with other queries"},
     ],
-    ids=["stalled host", "busy node", "release 0.2.0"],
+    ids=["stalled host", "busy node"],
 )
-def test_a_silent_host_is_a_finding_unless_its_node_runs_an_earlier_release(reply, exit_code, tmp_path):
+def test_a_silent_host_is_a_finding(reply, tmp_path):
     access, socket = FakeAccess(), tmp_path / "admin.sock"
     access.replies["NODE3"] = reply
     runner = CliRunner(env={"CLUSSVC_SOCKET": str(socket), "XDG_CONFIG_HOME": str(tmp_path), "CLUSSVC_CERTS": None})
@@ -26,6 +25,6 @@ def test_a_silent_host_is_a_finding_unless_its_node_runs_an_earlier_release(repl
         runner.invoke(PROGRAMS["cluster"], ["group", "FARM", "/online"])
         result = runner.invoke(PROGRAMS["nlb"], ["diagnose", "FARM"])
 
-    assert result.exit_code == exit_code, result.output
-    assert ("The host NODE3 did not answer" in result.output) == bool(exit_code)
+    assert result.exit_code == 235, result.output
+    assert "The host NODE3 did not answer" in result.output
     assert "NODE2" not in result.output

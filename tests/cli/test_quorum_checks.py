@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks import quorum_checks
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.roles import Caller, Role
@@ -66,16 +65,17 @@ def test_a_complete_refusal_message_is_not_wrapped_again(monkeypatch):
     assert handler(access).set_quorum("request-1", "", 0, 0, "/srv/q")["report"]["message"] == message
 
 
-def test_below_level_2_the_nodes_are_queried_about_the_witness(monkeypatch):
+def test_a_node_that_cannot_use_the_witness_is_reported(monkeypatch):
     access = FakeAccess()
     assert access.execute(SetWitness(path="/mnt/w", token="0" * 16)) is None
     config = access.config()
     two = {key: node for key, node in config.nodes.items() if node.name != "NODE3"}
-    config = replace(config, level=1, nodes=two, witness=replace(config.witness, opened=config.voters_version))
+    config = replace(config, nodes=two, witness=replace(config.witness, opened=config.voters_version))
     monkeypatch.setattr(access, "config", lambda: config)
-    assert tolerates_failure(quorum_checks.config_with_access(access), "node", now_ms=0).safe
+    assert tolerates_failure(config, "node", now_ms=0).safe
 
     access.replies["NODE2"] = {"trouble": "it is not mounted"}
+    config = replace(config, nodes={**two, 2: replace(two[2], quorum_trouble="it is not mounted")})
 
     (reason,) = handler(access).any_node_may_fail()["ok"]["because"]
     assert "NODE2 cannot use the witness" in reason

@@ -135,7 +135,7 @@ def test_following_neither_loses_nor_repeats_lines_when_a_node_is_away(nodes, mo
     steps = iter([fail_over, step_the_clock_back, nodes.silent.clear, lambda: None, interrupt])
     monkeypatch.setattr(resource_logs, "_pause", lambda: next(steps)())
     nodes.write("NODE3", -1, "long ago")
-    nodes.silent["NODE3"] = "it cannot answer (KeyError: 'resource-log')"
+    nodes.silent["NODE3"] = "it is busy with other queries"
     nodes.write("NODE1", 0, "old", "shown")
 
     result = nodes.run("logs", "-f", "-n", "1", "app")
@@ -143,7 +143,7 @@ def test_following_neither_loses_nor_repeats_lines_when_a_node_is_away(nodes, mo
     texts = [line.partition(": ")[2] for line in result.stdout.splitlines()]
     assert ["shown", "took over", "earlier clock", "last words"] == texts
     assert [
-        "Warning: Lines from NODE3 are missing: it runs an earlier release, which keeps no logs of resources.",
+        "Warning: Lines from NODE3 are missing: it is busy with other queries.",
         "Warning: Lines from NODE1 are missing: it is unreachable.",
     ] == result.stderr.splitlines()
     assert 130 == result.exit_code

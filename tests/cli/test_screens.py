@@ -20,7 +20,6 @@ from clussvc.admin.server import AdminServer
 from cluster_cli.main import main
 from cluster_cli.nlb_main import main as nlb_main
 from tests.cli.declared_results import record_answers, validate
-from tests.cli.earlier_release import earlier_release
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess, marker
 from tests.cli.fake_nlb_host import BALANCING
 
@@ -131,15 +130,6 @@ def test_scenario_output_matches(name: str, rewrite: bool, tmp_path: Path, monke
         path.write_text("\n".join(observed) + "\n")
         return
     assert scenario == observed
-
-
-@pytest.mark.parametrize("name", ["waiting", "every-group", "group-life", "nodes", "parallel"])
-def test_output_is_the_same_with_a_node_of_an_earlier_release(name: str, tmp_path: Path) -> None:
-    """Such a node lacks ``Cluster.progress``, so the commands poll instead."""
-    scenario = (SCREENS / f"{name}.txt").read_text().rstrip("\n").split("\n")
-    access, socket = FakeAccess(), tmp_path / "admin.sock"
-    with earlier_release(), AdminServer(access, socket):
-        assert scenario == list(play(scenario, access, socket, tmp_path))
 
 
 def test_scenario_files_are_found() -> None:

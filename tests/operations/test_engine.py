@@ -11,21 +11,24 @@ import pytest
 
 from clussvc import api, codec
 from clussvc.admin.client import connect
+from clussvc.admin.document import document_of
 from clussvc.admin.handlers.operation import start_method
 from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.operations import client as operations
+from clussvc.admin.operations.in_client import ClientDriver
 from clussvc.admin.roles import Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import DECLARED, StartType
 from clussvc.configdb import rows
 from clussvc.model.operations import FINISHED_KEPT
+from clussvc.model.security.risks import ALL
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Kind, Plan, Step
 from clussvc.setup.recovery import _quiesced
 from tests.cli.declared_results import validate
-from tests.operations.harness import World, cancel
+from tests.operations.harness import World, cancel, run_command
+from tests.operations.scenarios.configuration import Apply
 from tests.operations.scenarios.rolling_restart import ParallelGroup
-from tests.operations.scenarios.service_restart import FixedProfile
 
 PASSWORD = "correct-horse-battery"
 
@@ -189,45 +192,49 @@ def test_an_ordinary_change_to_a_locked_object_gets_a_note(tmp_path):
         assert any("Operation 1 (rolling restart of group 'WEB')" in note for note in client.notes)
 
 
-@pytest.mark.parametrize("level", [2, 3])
-def test_both_drivers_preview_and_run_the_same_steps(tmp_path, level):
-    world, lines = ParallelGroup(), []
+@pytest.mark.parametrize("in_client", [False, True])
+def test_both_drivers_preview_and_run_the_same_steps(tmp_path, in_client):
+    world = Apply()
     world.access.runs_operations = True
-    world.access._config = replace(world.access.config(), level=level)
     with AdminServer(world.access, tmp_path / "s"), connect(socket_path=str(tmp_path / "s")) as client:
         preview = operations.preview(client, world.start())
-        row = operations.perform(client, world.start(), show=lines.append)
+        row = operations.perform(client, world.start(), accept=[ALL], in_client=in_client)
 
     validate(api.operation.preview, preview)
-    assert preview["steps"] == row["steps"] == ["restart_instance"] * 2
-    assert (row["status"], row["number"]) == ("succeeded", int(level == 3))
-    assert [line.partition(" on ")[0] for line in lines] == [
-        "Restarting 'WEB#1'",
-        "Ready",
-        "Restarting 'WEB#2'",
-        "Ready",
-    ]
+    assert preview["steps"] == row["steps"] == ["apply_changes"]
+    assert (row["status"], row["number"]) == ("succeeded", int(not in_client))
+    world.check(row)
+
+
+def test_the_command_applies_a_document_that_is_too_large_for_the_log(tmp_path, monkeypatch):
+    monkeypatch.setattr(operations, "PACKED_BYTES_MAX", 10)
+    world = Apply()
+    (tmp_path / "before.yaml").write_text(json.dumps(world.before))
+    with AdminServer(world.access, tmp_path / "s"):
+        result = run_command(tmp_path, "config", "apply", f"{tmp_path}/before.yaml", "--prune", "--force")
+
+    assert result.exit_code == 0, result.output
+    assert document_of(world.access.config()) == world.before
+    assert not world.access.config().operations
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_a_signal_makes_the_client_driver_revert_the_lease(tmp_path, monkeypatch, number):
-    monkeypatch.setattr("clussvc.operations.kinds.service_restart.REQUEST_EXPIRY_S", 0)
-    world = FixedProfile()
-    world.access._config = replace(world.access.config(), level=2)
-    restart = world.access._restart
+def test_a_signal_cancels_an_apply_in_the_client(tmp_path, monkeypatch, number):
+    world = Apply()
+    commit = ClientDriver.commit
 
-    def signalled(name, process):
-        if process.startswith("process") and not world.leases_ms:
+    def commit_and_signal(driver, progress, change=None):
+        commit(driver, progress, change)
+        if change is not None:
             os.kill(os.getpid(), number)
-        return restart(name, process)
 
-    world.access._restart = signalled
+    monkeypatch.setattr(ClientDriver, "commit", commit_and_signal)
     before = signal.signal(number, signal.default_int_handler)
     try:
         with AdminServer(world.access, tmp_path / "s"), connect(socket_path=str(tmp_path / "s")) as client:
-            row = operations.perform(client, world.start())
+            row = operations.perform(client, world.start(), accept=[ALL], in_client=True)
     finally:
         signal.signal(number, before)
 
-    assert (row["status"], world.leases_ms) == ("cancelled", [6_000])
+    assert row["status"] == "cancelled"
     world.check(row)

@@ -81,7 +81,7 @@ def test_a_busy_job_does_not_make_the_next_coordinator_repeat_others():
 
 
 @pytest.mark.parametrize("error", [None, FAILURE])
-def test_a_step_and_its_undo_find_the_job_that_release_0_4_0_has_started(error):
+def test_a_step_and_its_undo_find_the_job_that_the_previous_release_has_started(error):
     run = Node().new_run(state='{"failed_jobs": 2}', error=error)
 
     assert job_id_of(run, "N", "fix") == hashlib.sha256(b"('', 0, 1, 2, 'N', 'fix')").hexdigest()[:24]

@@ -470,5 +470,3 @@ def test_the_commands(world, tmp_path):
         assert "<b>no</b>" in cluster("patch", "wait", status=1)
         assert "No node was left paused" in cluster("patch", "/report")
         assert json.loads(cluster("patch", "report", "-o", "json"))["nodes"][0]["outcome"] == "failed"
-        world.access._config = replace(world.access.config(), level=2)
-        assert "needs functional level 3" in cluster("patch", status=1)

@@ -49,9 +49,7 @@ def test_an_offline_resource_keeps_its_saved_checkpoint_when_encryption_changes(
     saved = Checkpoint(id=checkpoint_id("R", "/etc/k"), resource="R", path="/etc/k", content="x")
     config, remarks = replace(samples.cluster(samples.group("G", 1), resource), checkpoints={saved.id: saved}), []
 
-    refusal = path_refusal(Nodes(replace(config, level=1)), resource, ["/etc/k"], remarks, secret=True)
-    assert "Bring resource 'R' online first" in refusal.message
-    assert path_refusal(Nodes(replace(config, level=2)), resource, ["/etc/k"], remarks, secret=True) is None
+    assert path_refusal(Nodes(config), resource, ["/etc/k"], remarks, secret=True) is None
     assert "stays unencrypted" in remarks[0]
 
 
@@ -72,14 +70,13 @@ def test_the_mount_point_of_another_disk_is_refused_or_warned_of(
     assert (refused, warned) == ("refusal" in kinds, "warning" in kinds)
 
 
-@pytest.mark.parametrize(("level", "size"), [(1, 8), (2, 6)])
-def test_the_listed_size_is_the_one_that_counts_against_the_limits(tmp_path, monkeypatch, level, size) -> None:
+def test_the_listed_size_is_the_one_that_counts_against_the_limits(tmp_path, monkeypatch) -> None:
     access = FakeAccess()
     with AdminServer(access, tmp_path / "s"), connect(socket_path=str(tmp_path / "s")) as client:
         client.change("Resource", "create", "A", "Generic Application", "Cluster Group", False, [], [])
         client.change("Resource", "add_checkpoints", "A", ["/etc/a"], False)
         config = access.config()
         saved = {key: replace(checkpoint, content="AAAAAAAA") for key, checkpoint in config.checkpoints.items()}
-        monkeypatch.setattr(access, "config", lambda: replace(config, level=level, checkpoints=saved))
+        monkeypatch.setattr(access, "config", lambda: replace(config, checkpoints=saved))
 
-        assert size == client.call("Resource", "checkpoints", "A")[0]["bytes"]
+        assert 6 == client.call("Resource", "checkpoints", "A")[0]["bytes"]

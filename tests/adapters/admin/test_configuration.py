@@ -7,9 +7,8 @@ from typing import Any
 import pytest
 
 from clussvc.admin.client import ClusterClient, CommandRefused
-from clussvc.global_update.format_versions import format_of
 from tests.adapters.admin.conftest import AdminFixture
-from tests.cli.fake_access import FakeAccess, marker
+from tests.cli.fake_access import marker
 
 
 def assigned(**values: object) -> list[dict[str, Any]]:
@@ -249,29 +248,3 @@ def test_a_restore_across_a_gap_in_the_history_is_refused(place: AdminFixture, c
         place.access._history.append(missing)
         place.access._history.sort(key=lambda each: each.cursor)
     restored(cluster, then)
-
-
-@pytest.fixture
-def older(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Put the cluster at functional level 0, as if it still had nodes of release 0.1.0."""
-    monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", 0)
-    monkeypatch.setattr("tests.adapters.admin.conftest.FakeAccess", lambda: FakeAccess(types=()))
-
-
-@pytest.mark.usefixtures("older")
-def test_at_level_0_apply_works_but_restore_does_not(place: AdminFixture, local: ClusterClient) -> None:
-    """Authors and changed values are not recorded at that level, because the older nodes do not know them."""
-    local.change("Group", "create", "WEB", reason="CHG-17")
-    then = newest(local)
-    local.change("Resource", "create", "A", "Generic Application", "WEB", False, [], assigned(CommandLine="/bin/true"))
-    document = local.call("Configuration", "export")
-    assert not apply(local, document)["changed"]
-    local.change("Resource", "delete", "A")
-    apply(local, document, prune=True)
-    assert local.call("Configuration", "export") == document
-
-    assert {format_of(update) for update, _ in place.access.executed} <= {*range(13)}
-    events = local.call("EventStream", "newest", 100)["events"]
-    assert {(each["who"], each["reason"], len(each["changes"])) for each in events} == {("", "", 0)}
-    with pytest.raises(CommandRefused, match="cannot be restored"):
-        restored(local, then)

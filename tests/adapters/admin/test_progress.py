@@ -7,10 +7,8 @@ import time
 
 import pytest
 
-from clussvc.admin.client import CommandRefused, connect
+from clussvc.admin.client import CommandRefused
 from clussvc.groups.progress import FAILURE_STANDS_MS
-from clussvc.model.errors import ClusterError
-from tests.cli.earlier_release import earlier_release
 
 
 @pytest.fixture
@@ -103,14 +101,3 @@ def test_an_eviction_finishes_when_the_node_is_gone(place, local):
     local.change("Node", "evict", "NODE3")
 
     assert local.wait_for("node evict", "NODE3", limit_s=20)["progress"] == "done"
-
-
-def test_waiting_on_an_earlier_release_raises_older_release(place):
-    with (
-        earlier_release(),
-        connect(socket_path=place.socket) as client,
-        pytest.raises(ClusterError) as refused,
-    ):
-        client.wait_for("group online", "Cluster Group", limit_s=0)
-
-    assert refused.value.code == "older-release"

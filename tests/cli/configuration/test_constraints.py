@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 import yaml
 
@@ -175,13 +173,6 @@ def test_metrics_show_capacity_and_blocked_groups(shop):
     assert ([("NODE1", "slots", 2)], [("NODE1", "slots", 1)], False) == gauges()
     shop("group DB /offline")
     assert ([("NODE1", "slots", 2)], [("NODE1", "slots", 0)], True) == gauges()
-
-
-def test_a_lower_level_is_told_to_upgrade(cluster):
-    cluster("group DB /create")
-    cluster.access._config = replace(cluster.access.config(), level=1)
-    for line in ("group WEB /adddep:DB", "res APP /disable", "node NODE1 /prop Limits=a=1 /whatif", "/rebalance"):
-        assert "Upgrade every node" in cluster(line, status=1306 & 0xFF)
 
 
 def test_an_attribute_change_that_stops_a_group_is_guarded_and_explained(shop):

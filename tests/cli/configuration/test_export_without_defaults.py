@@ -7,6 +7,7 @@ import pytest
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.server import AdminServer
 from clussvc.model.config import Config
+from clussvc.model.levels import LEVEL_MIN
 from cluster_cli.inputs.documents import parse_yaml
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, Cluster, cluster
@@ -87,7 +88,6 @@ def test_a_malformed_file_is_refused(cluster, text, message):
     assert message in cluster(f"/apply:{cluster.file(text)} /yes", status=87)
 
 
-def test_a_default_that_an_upgrade_changes_is_not_omitted():
+def test_a_former_default_is_not_omitted():
     short = without_defaults({"cluster": {"TimingProfile": "lan"}})
-    assert with_defaults(short, Config(cluster="c", name="C", level=2))["cluster"]["TimingProfile"] == "lan"
-    assert "MinimumLease" not in with_defaults(short, Config(cluster="c", name="C", level=1))["cluster"]
+    assert with_defaults(short, Config(cluster="c", name="C", level=LEVEL_MIN))["cluster"]["TimingProfile"] == "lan"

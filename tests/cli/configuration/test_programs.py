@@ -1,14 +1,11 @@
 """The variables, arguments and configuration files of a program, in YAML and on the command line."""
 
 import json
-from dataclasses import replace
 
 import jsonschema
 import pytest
 import yaml
 
-from clussvc.admin.checks.constraint_changes import level_refusal
-from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.user_input.config_files import files_in
 from cluster_cli.inputs import documents
 from cluster_cli.inputs.local_files import for_remote_user
@@ -215,13 +212,3 @@ def test_the_template_sets_only_what_is_given(cluster):
     linux_style(cluster, f"group create T --template application {values} privileged_ports=yes")
     expected = {"User": "nobody", "Environment": ("A=1", "B=2"), "MemoryLimit": 1024, "PrivilegedPorts": 1}
     assert cluster.resource("T Program").private == {"CommandLine": "/bin/true", "CurrentDirectory": "/", **expected}
-
-
-def test_the_settings_are_refused_while_older_nodes_may_run_the_program(cluster):
-    config = replace(cluster.access.config(), level=2)
-
-    def refusal(**private):
-        return level_refusal(config, SetResourceProperties(resource=cluster.resource("APP").id, private=private))
-
-    assert "level-too-low" == refusal(User="nobody").code
-    assert refusal(CommandLine="/bin/false", User=None) is None

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from clussvc.admin.client import connect
@@ -247,17 +245,6 @@ def test_undo_last_never_reaches_beyond_the_last_command(shop):
     shop.access.execute(update, author=Author(who="somebody else"))
     shop("/undo:last")
     assert (shop.resource("APP").restart_threshold, shop.resource("APP").description) == (5, "theirs")
-
-
-def test_below_level_2_the_reason_marks_an_undo_and_the_list_of_owners_stays(shop, monkeypatch):
-    monkeypatch.setattr(shop.access, "_config", replace(shop.access.config(), level=1))
-    change = made(shop, "res APP /removeowner:NODE2")
-
-    assert "cannot be removed below functional level 2" in shop("/undo:last")
-
-    assert shop.resource("APP").possible_owners == (1, 2, 3)
-    assert f"undo of change {change})" in shop("events /limit:1")
-    assert "was an undo" in shop("/undo:last", status=CONFLICT)
 
 
 def test_a_refusal_names_the_event_that_was_given(shop):

@@ -1,10 +1,10 @@
 """RecoveryTime in status, simulations and metrics, and the measured wait for groups from before an upgrade."""
 
 import json
+from dataclasses import replace
 
 from clussvc.admin.server import AdminServer
 from clussvc.admin.views.health import assess
-from clussvc.global_update.updates import SetLevel
 from clussvc.metrics.status import health_families
 from clussvc.model.resources.starts import MEASURED_DELAY
 from tests.cli.configuration.linux_style import linux_style
@@ -35,12 +35,13 @@ def test_a_missed_recovery_time_is_reported_with_a_remedy_that_works(cluster):
 
 
 def test_an_upgrade_gives_the_measured_wait_to_groups_that_never_set_one(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", 3)
+    monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", 4)
     old = Cluster(tmp_path, capsys)
     with AdminServer(old.access, old.socket):
         old("group WEB /create", "group HURRIED /create", f"res APP /create /group:WEB {APPLICATION}")
-        assert "level 4" in old("group WEB /prop FailoverDelay=measured", status=26)
-        old.access.execute(SetLevel(level=4))
+        config = old.access.config()
+        web = replace(old.group("WEB"), failover_delay_s=0)  # A group from before functional level 4.
+        old.access._config = replace(config, groups={**config.groups, web.id: web})
         old("group HURRIED /prop FailoverDelay=0")
         assert old.group("WEB").failover_delay_s == 0
 

@@ -17,7 +17,6 @@ from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.codec import decode_config, encode_config
 from clussvc.configdb.rows import later_row, with_later
 from clussvc.model.records import Selection
-from clussvc.model.reports import needs_level
 from cluster_cli.http_api import callers, openapi
 from cluster_cli.http_api.routes import routes
 from tests.cli.fake_access import FakeAccess
@@ -167,15 +166,6 @@ def test_expiry_goes_by_most_clocks_and_ends_streams(server, credential, monkeyp
 
         assert [message["event"] for message in events] == ["error"]
     assert "expired" in client.get("node/status").body["message"]
-
-
-def test_tokens_need_level_3(server):
-    server.access._config = replace(server.access.config(), level=2)
-
-    with pytest.raises(CommandRefused) as refused:
-        server.token()
-    assert refused.value.report.message == needs_level(3, 2).message
-    assert server.with_certificate().get("node/status").status == 200
 
 
 def test_a_certificate_can_be_renewed(server):

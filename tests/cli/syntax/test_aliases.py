@@ -96,7 +96,7 @@ def test_people_see_the_documented_names_and_programs_the_stored_ones(cluster):
         assert '"PostgreSQL Leader"' in cluster(*line, "--output", "json"), line
 
 
-def test_an_export_has_aliases_only_if_every_node_can_apply_them(access, cluster):
+def test_an_export_has_aliases_unless_a_type_has_that_name(access, cluster):
     cluster("group", "SQL", "/create", "/template:postgresql-ha", "address=192.0.2.50/24")
     cluster("restype", "PostgreSQL Primary", "/prop", "IsAlivePollInterval=20000")
     config = access.config()
@@ -105,7 +105,6 @@ def test_an_export_has_aliases_only_if_every_node_can_apply_them(access, cluster
     exported = with_aliases(config, stored)
 
     assert "PostgreSQL Leader" not in json.dumps(exported) and changes_to(config, exported, prune=True) == []
-    assert with_aliases(replace(config, level=1), stored) == stored
     taken = replace(config, types={**config.types, "postgresql primary": config.types["postgresql leader"]})
     assert "PostgreSQL Primary" not in json.dumps(with_aliases(taken, stored))
 

@@ -30,7 +30,7 @@ WITHOUT_A_COMMAND = {
     "Configuration.secret_fingerprints": "It protects the forms of the web console from concurrent changes.",
     "Configuration.secret_names": "It feeds the forms of the web console.",
     "HttpApi.whoami": "It lets an HTTP client check its credential.",
-    "Mirror.create": "The command builds the same batch with the same code, which also works with release 0.3.0.",
+    "Mirror.create": "The command builds the same batch with the same code.",
     "Resource.metrics": "It feeds the web console.",
     "Node.samples": "It feeds the charts of the web console.",
     "Insight.outages": "It feeds the timeline of the web console.",

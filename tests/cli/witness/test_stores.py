@@ -1,13 +1,9 @@
 """Choosing a witness with a URL, replacing its credential, and validating its response time."""
 
-from dataclasses import replace
-
 import pytest
 
-from clussvc.global_update.apply.quorum.witness import set_witness
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.secret_values import texts_to_hide, with_placeholder_secrets
-from clussvc.global_update.updates import SetWitness, SetWitnessCredential
+from clussvc.global_update.updates import SetWitnessCredential
 from tests.cli.fake_access import FakeAccess
 from tests.cli.test_quorum_checks import handler, validated
 
@@ -58,15 +54,6 @@ def test_the_credential_is_a_secret(access):
     assert "first-secret" in texts_to_hide(config, config)
     assert "x" == with_placeholder_secrets(config, "x").witness_credential
     assert "first-secret" not in repr((config, access.executed, handler(access).quorum()))
-
-
-def test_a_url_needs_level_2(access, monkeypatch):
-    old = replace(access.config(), level=1)
-    monkeypatch.setattr(access, "config", lambda: old)
-
-    assert "level 2" in handler(access).set_witness_store("request-1", URL, "x")["report"]["message"]
-    assert not allowed_at_level(old, SetWitness(path=URL, token="0" * 16, credential="x"))
-    assert "is absolute" in set_witness(old, SetWitness(path=URL, token="0" * 16)).message
 
 
 @pytest.mark.parametrize(("response_ms", "level"), [(180, "pass"), (181, "warning")])

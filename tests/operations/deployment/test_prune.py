@@ -1,7 +1,5 @@
 """``deploy --prune``: renamed resources, the revert, and what is never deleted."""
 
-from dataclasses import replace
-
 import pytest
 
 from clussvc import api
@@ -107,14 +105,12 @@ def test_a_resource_with_data_is_not_pruned(kind):
     assert "it holds data" in refusal(world, prune(single())).message
 
 
-def test_checkpoints_an_empty_group_and_level_3_are_refused():
+def test_checkpoints_and_an_empty_group_are_refused():
     world = Deployed(single(Side=program("/side")))
     world.send(api.resource.add_checkpoints("Side", ["/srv/side/state"], False))
 
     assert "checkpoints would be lost" in refusal(world, prune(single())).message
     assert "lists no resources" in refusal(world, prune({"groups": {"WEB": {"Resources": None}}})).message
-    world.access._config = replace(world.access.config(), level=3)
-    assert refusal(world, prune(single())).code == "level-too-low"
 
 
 def test_a_port_rule_may_not_follow_a_pruned_resource():

@@ -86,14 +86,15 @@ def test_the_pending_change_of_a_resource_that_is_not_deployed_stays_pending():
     assert world.access.config().resource_named("Side").private["CommandLine"] == "/side2"
 
 
-def test_at_level_3_the_last_revision_has_the_running_values_or_the_deployment_is_refused():
+def test_without_replaced_values_the_last_revision_has_the_running_values_or_the_deployment_is_refused():
     world = Deployed(single())
-    world.access._config = replace(world.access.config(), level=3)
     warn(world, "App", RESTART_PENDING_KEY, RESTART_PENDING_PREFIX + "CommandLine")
     assert "cluster resource restart App" in refusal(world, deploy("/v1")).message
 
     store(world, "/v2")
-    assert not world.access.config().resource_named("App").replaced
+    config = world.access.config()
+    app = replace(config.resource_named("App"), replaced={})  # As after a change below functional level 4.
+    world.access._config = replace(config, resources={**config.resources, app.id: app})
     assert world.run(deploy("/v2"))["status"] == "succeeded"
     assert world.access.running() == {"NODE1": "/v2"}
 
@@ -162,10 +163,3 @@ def test_a_database_that_has_not_applied_its_settings_is_not_reported_as_up_to_d
     world.access._config = with_resources(config, [replace(primary, standings=(status,))])
 
     assert "needs a restart" in refusal(world, api.deployment.set_properties("SQL Replica")).message
-
-
-def test_the_stored_plan_has_no_key_that_a_coordinator_of_0_4_0_would_refuse():
-    world = Deployed(single())
-    world.send(deploy("/v2"))
-
-    assert "restore_first" not in world.access.config().operations[-1].progress.state

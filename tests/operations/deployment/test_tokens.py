@@ -16,8 +16,6 @@ from clussvc.codec import decode_config, encode_config
 from clussvc.configdb.rows import later_row, with_later
 from clussvc.deployment.handler.access import allow_list
 from clussvc.deployment.handler.revisions import content_of
-from clussvc.global_update.format_versions import level_of
-from clussvc.global_update.updates import CreateApiToken
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.security.api_tokens import hash_of
 from clussvc.operations.cluster import Failed
@@ -284,12 +282,11 @@ def test_the_token_follows_its_group_and_not_the_name(world):
         world.ci(api.resource.logs("SHOP"))
 
 
-def test_the_groups_are_stored_and_mean_nothing_to_an_earlier_release(world):
+def test_the_groups_are_stored(world):
     config = world.access.config()
     (token,) = config.api_tokens
 
     assert find_role(token.role) is None
-    assert level_of(CreateApiToken(token=token, groups=config.token_groups["ci"])) == 4
     assert decode_config(encode_config(config)).token_groups == config.token_groups
     assert with_later(replace(config, token_groups={}), later_row(config)).token_groups == config.token_groups
 

@@ -41,11 +41,9 @@ def test_both_remedies_and_a_subnet_without_nodes_are_accepted() -> None:
         assert not refusals(ROUTED, replace(FORCED, private={**FORCED.private, **change}), *change)
 
 
-def test_a_host_prefix_and_a_probe_port_need_level_2() -> None:
-    """Older nodes would accept the change, and then fail to start the address."""
+def test_a_host_prefix_and_a_probe_port_are_accepted() -> None:
     routed = replace(FORCED, private={**FORCED.private, "SubnetMask": "32", "ProbePort": 9000})
-    for level, is_refused in ((1, True), (2, False)):
-        config = with_types(replace(ROUTED, level=level), built_in_declarations())
+    config = with_types(ROUTED, built_in_declarations())
 
-        assert bool(refusals(config, routed, "SubnetMask")) == is_refused
-        assert [each.name for each in mistakes_of(config, routed)] == ["ProbePort"] * is_refused
+    assert not refusals(config, routed, "SubnetMask")
+    assert not list(mistakes_of(config, routed))

@@ -7,8 +7,9 @@ from dataclasses import replace
 from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, RequestId
+from clussvc.model.levels import LEVEL_MAX
 
-EMPTY = Config(cluster=ClusterId("c"), name="T")
+EMPTY = Config(cluster=ClusterId("c"), name="T", level=LEVEL_MAX)
 
 
 def after(config: Config, *clients: str, digest: str = "aa") -> Config:
