@@ -120,7 +120,6 @@ class Session:
 
     def call(self, query: Query[R], *, fresh: bool = False) -> R:
         """Run a query."""
-        self._require(query.object)
         if query[:2] == ("Resource", "start_job"):
             from clussvc.packages.scope import with_own_job
 
@@ -134,29 +133,15 @@ class Session:
         except AttributeError as missing:
             raise _not_supported() from missing
 
-    def _require(self, object_: str) -> None:
-        if object_ in ("Insight", "Upkeep") and not self.has_insight:
-            raise _not_supported()
-
-    @property
-    def has_insight(self) -> bool:
-        """Whether the node's release has the API objects Insight and Upkeep."""
-        return "level" in self.client.send(api.cluster.version())
-
-    @property
-    def has_impact(self) -> bool:
-        """Whether the node's release computes impact, checks targets and can undo a change."""
-        return self._level_max >= 2
-
     @property
     def _level_max(self) -> int:
         self._version = self._version or self.client.send(api.cluster.version())
-        return int(self._version.get("level_max", 0))
+        return int(self._version["level_max"])
 
     @property
     def level(self) -> int:
         """The cluster's functional level."""
-        return int(self.call(api.cluster.version()).get("level", 0))
+        return self.call(api.cluster.version())["level"]
 
     def limit_s(self, default_s: float | None = None) -> float | None:
         """Return how long the command waits; None is without limit."""
@@ -173,13 +158,6 @@ class Session:
     def require_terminal(self) -> None:
         """Announce that the command runs for long, or without end. The web console refuses that."""
 
-    def require_level_2_release(self, remedy: str = "Upgrade every node, then run 'cluster upgrade finish'.") -> None:
-        """Raise CommandFailed if the node's release does not know the features of functional level 2."""
-        if not self.has_impact:
-            raise CommandFailed(
-                Win32.NOT_SUPPORTED, f"The answering node runs an earlier release. {remedy}", "not-supported"
-            )
-
     def require_level(self, wanted: int) -> None:
         """Raise CommandRefused if the cluster is below that functional level."""
         if (level := self.level) < wanted:
@@ -190,7 +168,6 @@ class Session:
         if self.whatif:
             self.collected.append(change)
             return
-        self._require(change.object)
         self._send(change)
 
     def with_consent(self, send: Callable[[], T]) -> T:
@@ -258,13 +235,13 @@ class Session:
         return self.call(api.configuration.suppose(gathered))
 
     def query_stops(self) -> Mapping[str, Any]:
-        """Update and return ``stops``. The result is empty if the node has stopped or runs an earlier release."""
+        """Update and return ``stops``. The result is empty if the node has stopped."""
         if self._client is None:
             return {}
         notes = [*self._client.notes]
         try:
             self.stops = self._client.send(api.cluster.stops())
-        except (AttributeError, ClusterError, CommandRefused):
+        except (ClusterError, CommandRefused):
             return {}
         finally:
             self._client.notes[:] = notes

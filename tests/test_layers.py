@@ -129,7 +129,6 @@ PURE_STANDARD_LIBRARY = {
 INTERFACES_MAY_IMPORT = (
     "clussvc.model",
     "clussvc.api",
-    "clussvc.compat.answers",
     "clussvc.compat.details",
     "clussvc.compat.replica_status",
     "clussvc.admin.client",

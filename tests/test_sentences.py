@@ -60,13 +60,11 @@ PRESENTATION = {
         "error.message.replace('this node', trial.node or 'this node', 1)",
     },
     "cluster_cli/output/overview.py": {"is "},
+    "cluster_cli/commands/diagnosis/events.py": {" from ", " to "},
     # This selects the lines of a dead process's output that are logged.
     "monitor/client/post_mortem.py": {"everything was terminated", "the resource monitor"},
 }
 """Searches that only edit a text for display. No decision may depend on them."""
-
-NOT_WRITTEN = {"so none was made", "unexpected keyword argument"}
-"""Phrases that only an earlier release or Python writes."""
 
 
 def own_phrases(sources):
@@ -118,4 +116,4 @@ def test_only_the_readers_parse_sentences_and_their_phrases_are_still_written():
 
     assert sorted(unlisted) == []
     assert unused == []
-    assert {phrase for phrase in read if not sources.writes(phrase)} == NOT_WRITTEN
+    assert [phrase for phrase in read if not sources.writes(phrase)] == []

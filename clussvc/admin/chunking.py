@@ -73,7 +73,7 @@ class Transfers:
         if len(text) < MESSAGE_BYTES_MAX - _ENVELOPE_BYTES:
             return text
         self._answer, self._used_s = text, time.monotonic()
-        message = f"The answer has {len(text)} bytes, more than fits into a message. Use a client of 0.3.0 or later."
+        message = f"The answer has {len(text)} bytes, more than fits into a message. Fetch it in chunks."
         return {"report": {"code": TOO_LARGE, "status": 87, "message": message, "severity": "error"}, "size": len(text)}
 
     def download(self, offset: object) -> Answer:

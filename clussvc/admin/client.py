@@ -315,8 +315,8 @@ class ClusterClient:
                 self._learn_nodes(self._endpoints[0])
 
     def _hosts(self) -> Mapping[str, list[str]]:
-        """Return the result of ``Cluster.address``. It is empty after a refusal, and from an earlier release."""
-        with contextlib.suppress(ClusterError, AttributeError):
+        """Return the result of ``Cluster.address``. It is empty after a refusal."""
+        with contextlib.suppress(ClusterError):
             return dict(self._invoke("Cluster", "address", (), {}).get("ok", {}))
         return {}
 
@@ -351,8 +351,7 @@ class ClusterClient:
         def ask() -> Mapping[str, str]:
             try:
                 return cast("Mapping[str, str]", self.call_once("Cluster", "renew_certificate"))
-            except (CommandRefused, ClusterError, AttributeError) as problem:
-                # Pyro5 raises AttributeError if the node runs an earlier release that lacks the method.
+            except (CommandRefused, ClusterError) as problem:
                 raise ValueError(str(problem)) from problem
 
         with contextlib.suppress(OSError, ValueError):
@@ -484,8 +483,7 @@ class ClusterClient:
         """Wait at most ``limit_s`` until an operation on all the named objects has finished or failed.
 
         The result's ``progress`` is ``done``, ``pending`` or ``failed``, with the reason in ``why``. While it is
-        pending, ``waits_for`` describes what has to happen first. Raises the same errors as :meth:`call`, and
-        ClusterError(``older-release``) if the node does not support that method.
+        pending, ``waits_for`` describes what has to happen first. Raises the same errors as :meth:`call`.
         """
         until_s = float("inf") if limit_s is None else time.monotonic() + limit_s
         if operation in _ENDS_SERVICE:
@@ -496,10 +494,7 @@ class ClusterClient:
             return self.call("Cluster", "progress", operation, [*names], int(wait_s * 1_000))
 
         while True:
-            try:
-                answer = poll() if operation in _ENDS_SERVICE else _through_outage(poll, until_s)
-            except AttributeError as problem:
-                raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
+            answer = poll() if operation in _ENDS_SERVICE else _through_outage(poll, until_s)
             if answer["final"] or time.monotonic() >= until_s:
                 return cast("Mapping[str, Any]", answer)
             # A service that is shutting down answers at once; do not spin.
@@ -547,10 +542,6 @@ class ClusterClient:
             raise ClusterError("bad-answer", "The cluster service sent an answer in an unknown format.", remote=True)
         report = answer.get("report")
         if report is not None:
-            if "fields" not in report:
-                from clussvc.compat.answers import released_fields
-
-                report = {**report, "fields": released_fields(str(report["message"]))}
             raise CommandRefused(Report.from_plain(report))
         self._had_notes = bool(answer.get("notes"))
         self.notes.extend(note for note in answer.get("notes", ()) if note not in self.notes)

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from clussvc.global_update.updates import Batch, RecordFencing, Update
+from clussvc.global_update.updates import RecordFencing, Update
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
 from clussvc.membership.fencing import fenced_update, level_name
@@ -232,7 +232,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         name = level_name(level)
         # Only a commit proves quorum: a node that was just cut off still holds its lease for a moment.
         intent = RecordFencing(node=node.id, device=name, step="requested", because=reason)
-        refusal = access.execute(intent if config.level >= 2 else Batch(updates=()), author=author)
+        refusal = access.execute(intent, author=author)
         if refusal is not None and not failures:
             return _not_started(node, refusal)
         if refusal is not None:

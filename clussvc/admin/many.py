@@ -3,8 +3,7 @@
 Each change is prepared by the same handler method as a single call, with the same role and argument checks, on the
 configuration *as it will be* after the preceding changes. A resource can therefore be created in a group that is
 created earlier in the batch. If any change is refused, the whole batch is refused and nothing is proposed. A concurrent
-change can still make ``apply`` refuse the batch, also as a whole. Below functional level 1, ``apply`` refuses
-individual changes and reports the first.
+change can still make ``apply`` refuse the batch, also as a whole.
 """
 
 from __future__ import annotations
@@ -218,7 +217,7 @@ def prepare(
     if refusal := _refusal_of_result(access, before, dry_run.config(), dry_run):
         return refusal
     dry_run.notes += problem_notes(access, before, dry_run.config())
-    batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
+    batch = Batch(updates=tuple(dry_run.updates), whole=True)
     # Reject a batch that is too large for a log entry now, instead of after the proposal timeout.
     encode_proposal(Proposal(request=RequestId(identifier), proposer=access.node_id(), at_ms=0, update=batch))
     return batch
@@ -254,7 +253,3 @@ def _batch_refusal(
     shown = without_outcome(reason) if numbered else reason
     message = Message(template, refusal=shown, change=method, subject=name, position=position, changes=count)
     return replace(refusal, message=message)
-
-
-Ahead, Supposed = DryRun, WhatIfRun
-"""The names that these classes had in release 0.2.0. They stay importable."""

@@ -48,11 +48,6 @@ def version() -> Version:
     """Return the release of this node and the functional level."""
 
 
-@OBJECT.change(Role.ADMINISTRATOR, risks=HARMLESS)
-def adopt_defaults() -> None:
-    """Give the groups from before an upgrade the defaults of new ones. Values that were set stay."""
-
-
 @OBJECT.change(Role.ADMINISTRATOR, risks=LESS_PROTECTION)
 def upgrade() -> None:
     """Raise the functional level to the highest that this release supports. Every node must be up and run such a

@@ -146,7 +146,7 @@ class Declaration:
         return dict(zip(reversed(self.parameters), reversed(self.function.__defaults__ or ()), strict=False))
 
     def without_defaults(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> tuple[tuple[Any, ...], Plain]:
-        """Leave out the last arguments if they have their defaults. A node of an earlier release may lack them."""
+        """Leave out the last arguments if they have their defaults. A node of the previous release may lack them."""
         defaults = self.defaults
 
         def is_default(name: str, value: object) -> bool:

@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow
     from clussvc.deployment.results import RevisionRow
 
-LEVEL: Final = 3
-PRUNE_LEVEL: Final = 4
 DAY_MS: Final = 86_400_000
 NAMES_SHOWN: Final = 4
 
@@ -52,7 +50,6 @@ _TIMES: Final = together(
 @option("--revision", _REVISION, "Show what this revision changed, and why it failed.")
 def history(session: Session, group: str, revision: int | None) -> Screen:
     """List the revisions of a group."""
-    session.require_level(LEVEL)
     rows = session.call(api.deployment.history(group))
     if revision is not None:
         return _revision_screen(session, group, rows, revision)
@@ -123,11 +120,7 @@ def apply(
     'cluster deploy FILE' is enough; the FILE - is standard input. New groups are created and started.
     """
     with yaml_file.opened(session, file, var, var_file) as document:
-        if prune:
-            session.require_level(PRUNE_LEVEL)
-            return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s, prune=True))
-        session.require_level(LEVEL)
-        return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s))
+        return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s, prune))
 
 
 @change("deploy set")
@@ -152,7 +145,6 @@ def set_(
     """
     if not (settings or secret_files or unset):
         raise UsageError("Give at least one NAME=VALUE.")
-    session.require_level(LEVEL)
     row = session.call(api.resource.status(resource))[0]
     values = properties.of_new_object(
         "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, row["type"])
@@ -184,7 +176,6 @@ def rollback(
     ready_timeout_s: int | None,
 ) -> Screen:
     """Deploy an earlier revision of a group."""
-    session.require_level(LEVEL)
     chosen = {"restore_secrets": True} if restore_secrets else {}
     return _deploy(session, api.deployment.roll_back(group, revision, min_healthy_s, ready_timeout_s, **chosen))
 

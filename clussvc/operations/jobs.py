@@ -44,11 +44,7 @@ class JobFailed(Failed):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Failures:
-    """The failed runs of jobs, after each of which that job needs a new id. Field names are part of the stored format.
-
-    Release 0.4.0 derives all ids from ``failed_jobs``. Both releases agree on the id of the running job of a step
-    unless another job has failed in that step, so either can take the operation over.
-    """
+    """The failed runs of jobs, after each of which that job needs a new id. Field names are stored."""
 
     failed_jobs: int = 0
     """Their number in the whole operation."""

@@ -77,7 +77,7 @@ def _names(steps: Sequence[PlannedStep]) -> str:
 def _job(operation: Operation) -> str:
     if operation.kind in PATCH_KINDS:
         return "An update or a hook that it has started is not stopped."
-    if last_progress_ms(operation) is None:  # A coordinator of release 0.4.0 does not record its jobs.
+    if last_progress_ms(operation) is None:  # Such a stored operation has no record of its jobs either.
         return "A job that it may have started on a node is not stopped."
     job = JOB.decode(json.loads(operation.progress.state)).running_job
     if job is None:

@@ -1,7 +1,7 @@
 """Tells since when an operation has made no progress: no further step, and no sentence that is new.
 
-The time is kept in the operation's state, because the fields of the record are frozen. A coordinator of release 0.4.0
-leaves it as it is, so it is stored together with the place in the operation that it refers to.
+The time is kept in the operation's state, because the fields of the record are frozen. It is stored together with the
+place in the operation that it refers to.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _KEY: Final = "last_progress_at"
 
 
 def last_progress_ms(operation: Operation) -> int | None:
-    """Return the wall-clock time of the last progress, or None if the coordinator does not record it."""
+    """Return the wall-clock time of the last progress, or None if the record lacks it."""
     place = _place(operation.progress)
     if not any(place):
         return operation.started_ms

@@ -66,7 +66,7 @@ class StateStore(Generic[T]):
 
 
 class WholeStateStore(StateStore[T]):
-    """A store for keys that release 0.4.0 expects to find together, and in which None is an empty object."""
+    """A store whose keys are always saved together, and in which None is an empty object."""
 
     def decode(self, saved: Plain) -> T:
         return super().decode({key: value for key, value in saved.items() if value != {}})

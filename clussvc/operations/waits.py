@@ -76,7 +76,7 @@ def wait_until_restarted(
 
 
 def online_dependents(cluster: Cluster, groups: Sequence[str]) -> list[str]:
-    """Return the online groups and instances that a stop of these groups can interrupt. Needs release 0.3.0."""
+    """Return the online groups and instances that a stop of these groups can interrupt."""
     return [row["name"] for row in cluster.call(api.group.firm_dependents([*groups])) if row["state"] == "Online"]
 
 

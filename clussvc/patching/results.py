@@ -106,7 +106,7 @@ class PlannedNode(TypedDict):
     obstacles: list[PatchObstacle]
     moves: list[PatchMove]
     stops: list[str]
-    simulated: NotRequired[bool]
+    simulated: bool
 
 
 class PatchLimits(TypedDict):
@@ -130,8 +130,8 @@ class PatchOutlook(TypedDict):
     limits: PatchLimits
     not_online: list[str]
     failed_before: list[list[str]]
-    task_warnings: NotRequired[list[str]]
-    open_turns: NotRequired[list[PatchOpenTurn]]
+    task_warnings: list[str]
+    open_turns: list[PatchOpenTurn]
     nodes: list[PlannedNode]
     groups: dict[str, str]
 

@@ -53,16 +53,6 @@ FORMATS: Final[Mapping[str, str]] = {
 
 _ALL_OBJECTS: Final = f"the objects are: {', '.join(OBJECTS)}."
 
-_LOG_OPTIONS: Final = ("logs", "follow", "lines", "since")
-_FILE_OPTIONS: Final = ("addfile", "addsecretfile", "removefile", "removesecretfile")
-OPTIONS_AFTER_0_3_0: Final = {
-    "cluster": ("schema",),
-    "fence": ("agents",),
-    "group": _LOG_OPTIONS,
-    "resource": (*_LOG_OPTIONS, *_FILE_OPTIONS, "listdependents", "reload"),
-}
-"""Where an argument is required, such a word is still that argument, as in ``--addcheckpoints /logs``."""
-
 ARGS_MAX: Final = 4_096
 """The maximum number of arguments. The operating system's own limit is of the same order."""
 
@@ -265,8 +255,7 @@ def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assigned, ...]:
 def _is_path_argument(spec: ObjectSpec, found: OptionSpec, token: str) -> bool:
     """Return whether a word such as /srv is the previous option's required argument, since it is not a known option."""
     keyword = _split_option(token)[0]
-    is_known = spec.option(keyword) is not None and keyword not in OPTIONS_AFTER_0_3_0.get(spec.name, ())
-    return found.argument is Argument.REQUIRED and token[0] == "/" and not is_known
+    return found.argument is Argument.REQUIRED and token[0] == "/" and spec.option(keyword) is None
 
 
 def _read_properties(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
@@ -16,10 +16,10 @@ from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
+from clussvc.model.user_input.phrases import abbreviated
 from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Outcome
 from cluster_cli import commands
-from cluster_cli.commands import polling
 from cluster_cli.commands.declaration import IGNORED, argument, flag, option, query, together
 from cluster_cli.commands.kinds import NODE, TEXT, TIME, Number, Word
 from cluster_cli.output import tables
@@ -144,16 +144,18 @@ def wait_for_outcome(
     alone = isinstance(about, str)
     if isinstance(about, str):
         session.watch(operation, about)
-    try:
-        answer = session.client.wait_for(operation, *([about] if alone else about), limit_s=limit_s)
-    except ClusterError as problem:
-        if problem.code != "older-release":
-            raise
-        return poll_for_outcome(session, polling.make_poll(session, operation, about), limit_s)
+    answer = session.client.wait_for(operation, *([about] if alone else about), limit_s=limit_s)
     session.stops = answer.get("stops", session.stops)
     several = about and not alone
-    reason = polling.describe_pending(operation.split()[1], answer["open"], answer["of"]) if several else answer["why"]
+    reason = describe_pending(operation.split()[1], answer["open"], answer["of"]) if several else answer["why"]
     return WaitState(answer["progress"]), reason
+
+
+def describe_pending(wanted: str, open_: Sequence[str], count: int) -> str:
+    """Describe which of several groups have not reached the requested state."""
+    is_, has = ("is", "has") if len(open_) == 1 else ("are", "have")
+    state = f"{has} not moved" if wanted == "move" else f"{is_} not {wanted}"
+    return f"{len(open_)} of {count} groups {state} yet: {abbreviated(open_, 5)}."
 
 
 def wait_for_membership(session: Session) -> None:
@@ -172,7 +174,7 @@ def _is_member(session: Session) -> WaitState:
 
 def after_start(session: Session, groups: Sequence[str], screen: Screen) -> Screen:
     """When waiting, fail a start whose program turns out to crash. One without checks is online once it is spawned."""
-    if screen.status or not session.watches_programs or session.level < 3:
+    if screen.status or not session.watches_programs:
         return screen
     for group in groups:
         progress, reason = wait_for_outcome(session, "group settle", group, SETTLE_S)
@@ -181,7 +183,9 @@ def after_start(session: Session, groups: Sequence[str], screen: Screen) -> Scre
     return screen
 
 
-def poll_for_outcome(session: Session, poll: polling.Poll, limit_s: float | None) -> tuple[WaitState, str]:
+def poll_for_outcome(
+    session: Session, poll: Callable[[], tuple[WaitState, str]], limit_s: float | None
+) -> tuple[WaitState, str]:
     """Like :func:`wait_for_outcome`, for a condition that has to be polled."""
     return session.cluster.wait(lambda: Outcome(*poll()), limit_s)
 

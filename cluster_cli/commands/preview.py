@@ -29,8 +29,6 @@ def screen(session: Session, found: Mapping[str, Any]) -> Screen:
     values = difference(session, found["values"])
     head = ["Nothing was changed. What would change:", "", *values] if values else ["Nothing was changed."]
     simulated = found["what_if"]
-    if "impact" not in found:  # The node runs an earlier release.
-        return Screen(text="\n".join(head) + f"\n\n{describe_consequences(simulated).lstrip()}", data=found)
     parts = [
         *impact.sections(found["impact"]),
         ("What would happen:", simulated["steps"]),
@@ -98,8 +96,8 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
 
 
 def expected_outages(data: Mapping[str, Any]) -> tuple[str, list[str]]:
-    """Return the titled list of a simulation's outages. Nodes of earlier releases predict none."""
-    return "Expected outages:", [outage["text"] for outage in data.get("outages", ()) if not outage["obstacle"]]
+    """Return the titled list of a simulation's outages."""
+    return "Expected outages:", [outage["text"] for outage in data["outages"] if not outage["obstacle"]]
 
 
 def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:

@@ -271,7 +271,7 @@ def has_units(settings: Sequence[Assigned]) -> bool:
 
 
 def converted(settings: Sequence[Assigned], quantities: Mapping[str, units.Quantity]) -> tuple[Assigned, ...]:
-    """Convert the values with units, which a node of release 0.3.0 or older cannot do. Raises CommandFailed."""
+    """Convert the values with units to the stored ones. Raises CommandFailed."""
     result = []
     for each in settings:
         quantity = quantities.get(each.name.casefold(), units.PLAIN)

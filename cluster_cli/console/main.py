@@ -279,8 +279,7 @@ def main() -> None:
         Path("/proc/self/oom_score_adj").write_text("0")
     orders, replies = take_standard_streams()
     settings = json.loads(orders.readline())
-    if "run" in settings:  # A service of an earlier release does not send it.
-        pin_sources(Path(settings["run"]))
+    pin_sources(Path(settings["run"]))
     try:
         console = Console(settings)
     except (OSError, ValueError, OverflowError, ClusterError) as error:

@@ -89,8 +89,7 @@ def _follow(connection: ClusterClient, cursor: int, only: Selection) -> Generato
             yield _message(f"id: {event['cursor']}", event)
         cursor = page["cursor"]
         yield f"id: {cursor}\n\n".encode()
-        # A service of an earlier release does not report its quorum.
-        is_current = page["events"] or page.get("holds_quorum", True)
+        is_current = page["events"] or page["holds_quorum"]
         polls_without_quorum = 0 if is_current else polls_without_quorum + 1
     raise ClusterError("no-quorum", "This node has no quorum and receives no events. Resume on another node.")
 

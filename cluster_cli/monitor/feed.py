@@ -94,10 +94,7 @@ class Feed:
     def _refresh(self) -> bool:
         """Fetch the overview, and return whether anything changed."""
         due = time.monotonic() > self._paged_s + RENEW_S
-        try:
-            answer = self._session.client.send(api.cluster.overview(LINES, -1 if due else self._status["index"]))
-        except AttributeError as problem:
-            raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
+        answer = self._session.client.send(api.cluster.overview(LINES, -1 if due else self._status["index"]))
         page = answer["page"]
         # The remaining lease time differs in every answer, so leave it out of the comparison.
         shown = {key: value for key, value in answer.items() if key not in ("page", "quorum_lease_ms")}

@@ -16,7 +16,6 @@ NOT_HEALTHY: Final = 13
 
 def show(session: Session) -> Screen:
     """Show the health report. The status is 0 unless the cluster's health is failed or unknown."""
-    session.require_level_2_release("Use 'cluster group' instead.")
     data = session.call(api.insight.health())
     session.client.notes.clear()  # The problems include them.
     tolerates = "yes" if data["quorum"]["tolerates_node_failure"] else "no"

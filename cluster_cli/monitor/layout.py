@@ -150,7 +150,6 @@ def _head(data: MonitorData, columns: int, *, rows_max: int) -> list[Row]:
     first = wrapped(f"{status['name']}: {data.page['sentence']}", columns, rows_max)
     safe = "yes" if outlook["safe"] else f"no, because: {' '.join(outlook['because'])}"
     second = wrapped(f"Tolerates one node failure: {safe}", columns, rows_max)
-    # Nodes of earlier releases send no problems.
     problems = [row for each in data.page.get("problems", ())[:rows_max] for row in wrapped(each, columns, rows_max)]
     return [
         *(line(each, Style.BAD if troubled else Style.HEAD) for each in first),

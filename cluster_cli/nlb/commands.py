@@ -565,7 +565,7 @@ def create_farm(
     other_nodes = [node for node in nodes if node.casefold() not in {host.casefold() for host in hosts}]
     changes += [api.resource.remove_owner(name, node) for node in other_nodes]
     session.change_many(changes)
-    for farm in session.call(api.nlb.health(name)) if session.has_impact else ():
+    for farm in session.call(api.nlb.health(name)):
         if farm.get("tolerance"):
             session.note(farm["tolerance"])
     session.note(f"Start it with 'cluster group start \"{group}\"'.")

@@ -23,7 +23,7 @@ def await_drained(session: Session, name: str, nodes: Sequence[str], deadline_s:
         (farm,) = session.call(api.nlb.health(name))
         busy = [each for each in farm["hosts"] if each["node"] in nodes and each["state"] not in _NOT_RUNNING]
         if any(each["state"] == "unknown" for each in busy):
-            # A host of an earlier release does not answer, but the local host notices when its heartbeats end.
+            # A host may not answer, but the local host notices when its heartbeats end.
             left = {each["node"] for each in session.call(api.nlb.status(name))["hosts"] if each["state"] == "stopped"}
             busy = [each for each in busy if each["state"] != "unknown" or each["node"] not in left]
         if started := [each["node"] for each in busy if each["desired"] == "started"]:

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from clussvc.global_update.instances import resource_instances, with_replica_groups
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import changed_keys
-from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import TypeDeclaration, complete_private
@@ -56,7 +55,7 @@ def effect_notes(
         undone = all(any(each.awaits_restart_for(name) for each in running) for name in changed)
         unless = " No restart is needed if you have changed it back to the value in use." if undone else ""
         step = "" if Remark.WARNING in remarks else f" To restart it: {restart}"
-        if step and config.level >= OPERATIONS_LEVEL and _is_application(info):
+        if step and _is_application(info):
             unless += " 'cluster deploy' would make such a change and restart, and revert it if it fails."
         yield f"{subject} needs a restart to apply {names}.{unless}{step}"
     elif _decides_when_running(info) and Remark.RELOADS not in remarks:

@@ -31,12 +31,7 @@ def path_refusal(
     for path, old in known.items():
         if old is None or old.secret == secret or not old.content or resource.state is ResourceState.ONLINE:
             continue
-        if config.level < 2:
-            problems.append(
-                f"{path} would lose its saved version, because below functional level 2 only an online resource can"
-                f" switch between plain and encrypted checkpoints. Bring resource {resource.name!r} online first."
-            )
-        elif secret:
+        if secret:
             notes.append(f"The saved version of {path} stays unencrypted until resource {resource.name!r} is online.")
     if isinstance(access, DryRun) and access.restoring:
         notes += problems

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from clussvc.admin.checks.type_values import changed_resources
 from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
@@ -25,11 +24,9 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
-from clussvc.model.resources.starts import STARTS_LEVEL
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32
 from clussvc.resource_manager.hooks.problems import UNFINISHED
-from clussvc.resource_manager.known_types import find_type
 
 NOTES_MAX: Final = 10
 _DECIDE_FEASIBILITY: Final = frozenset({"uses", "limits", "firmlocaldependencies", "strictantiaffinity"})
@@ -38,26 +35,9 @@ _KINDS: Final = {SetGroupProperties: "group", SetNodeProperties: "node", SetReso
 
 def level_refusal(config: Config, update: Update) -> Report | None:
     """Refuse a property of a later functional level, which ``apply`` or an older node would report as unknown."""
-    if config.level < STARTS_LEVEL and _sets_measured_delay(update):
-        return needs_level(STARTS_LEVEL, config.level)
     levels = (known.level for kind, name in _changed_properties(update) if (known := find_property(kind, name)))
-    needed = 3 if config.level < 3 and _sets_level_3_property(config, update) else max(levels, default=0)
+    needed = max(levels, default=0)
     return needs_level(needed, config.level) if needed > config.level else None
-
-
-def _sets_measured_delay(update: Update) -> bool:
-    changes = (part.common for part in flattened(update) if isinstance(part, SetGroupProperties))
-    delays = (value for common in changes for name, value in common.items() if name.casefold() == "failoverdelay")
-    return any(str(value).strip().lower() == "measured" for value in delays)
-
-
-def _sets_level_3_property(config: Config, update: Update) -> bool:
-    for resource, names in changed_resources(config, update):
-        given = {name.casefold() for name in names if name in resource.private}
-        info = find_type(config, resource.type)
-        if info is not None and any(known.level >= 3 and known.name.casefold() in given for known in info.private):
-            return True
-    return False
 
 
 def _changed_properties(update: Update) -> Iterator[tuple[str, str]]:

@@ -42,6 +42,6 @@ def down_node_refusal(config: Config, name: str) -> Report | None:
     message = Message(
         "Node {node} already exists, and is down. To give its name to a new machine, run: {command}",
         node=node.name,
-        command=Suggestion("node replace" if config.level >= 4 else "node evict", node.name),
+        command=Suggestion("node replace", node.name),
     )
     return replace(object_exists("node", name), message=message)

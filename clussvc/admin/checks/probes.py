@@ -9,7 +9,6 @@ from functools import cache
 from typing import Final
 
 from clussvc import codec
-from clussvc.compat.answers import lacks_topic
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import config_after
@@ -46,14 +45,13 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
     if not any(map(_may_start, flattened(update))):
         return None
     before = access.config()
-    # Below functional level 1 a refused batch takes partial effect, so use the result even after a refusal.
     after = config_after(before, update, access.node_id(), wall_ms())
     found, unprobed = probe_resources(access, after, probing.being_started(before, after))
     if blocking := [each for each in found if each.blocks]:
         shown = " ".join(each.text for each in blocking[:SHOWN_MAX])
         more = f" 'cluster validate' lists {len(blocking) - SHOWN_MAX} more." if len(blocking) > SHOWN_MAX else ""
         message = f"{shown}{more} Nothing was started. {blocking[0].remedy}"
-        if before.level >= 2 and all(each.adoptable for each in blocking):
+        if all(each.adoptable for each in blocking):
             template = "{problem}\nTo take over running services without a restart, see: {command}"
             message = Message(template, problem=message, command=Suggestion("config adopt --dry-run"))
         return Report(code="already-active", status=_STATUS_ALREADY_RUNNING, message=message)
@@ -152,7 +150,7 @@ def _results(
         answers: dict[NodeId, dict[ResourceId, Activity]] = {}
         for name, answer in access.inquire(request, list(names)).items() if names else ():
             if "silent" in answer:
-                unreachable[name] = _no_answer_reason(answer["silent"])
+                unreachable[name] = answer["silent"]
             else:
                 answers[names[name]] = _activities(redactor, answer.get("active", {}))
             if warnings is not None:
@@ -167,11 +165,6 @@ def _activities(redactor: Callable[[], Redactor], plain: object) -> dict[Resourc
     """
     found = codec.from_plain(dict[ResourceId, Activity], plain)
     return {resource: replace(each, text=redactor().redact(each.text)) for resource, each in found.items()}
-
-
-def _no_answer_reason(answer: str) -> str:
-    """Explain a missing answer. Release 0.2.0 fails with a KeyError on an unknown topic."""
-    return "it runs an older release" if lacks_topic(answer, PROBE_TOPIC) else answer
 
 
 def _batches(probes: Sequence[ResourceProbe]) -> Iterator[list[ResourceProbe]]:

@@ -14,23 +14,11 @@ from clussvc.groups.switchover import forced_position, running_reports
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
-from clussvc.model.messages import Message, Suggestion
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.win32 import Win32
 from clussvc.replication.rules.exclusions import node_options
-
-
-def force_refusal(config: Config, primary: Resource) -> Report | None:
-    """Refuse a forced promotion below functional level 2, which cannot record that a promotion score is ignored."""
-    if config.level >= 2 or not uses_scores(config, primary):
-        return None
-    return bad_argument(
-        "Forcing {primary!r} past the promotion score of its agent needs functional level 2. Upgrade all nodes and run"
-        " '{command}', or repair the data so that the agent sets a score.",
-        primary=primary.name,
-        command=Suggestion("upgrade finish"),
-    )
 
 
 def force_update(config: Config, primary: Resource, node: NodeId) -> Update:

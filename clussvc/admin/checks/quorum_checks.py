@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any
 
 from clussvc.codec import to_plain
 from clussvc.diagnostics.snapshot import Answers
 from clussvc.membership.timing_advice import ruled_out
 from clussvc.model import reports
-from clussvc.model.config import Config
 from clussvc.model.messages import Listed, Message, Suggestion
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
-from clussvc.model.settings import RELEASED_PROFILES, Timing, parse_profile
+from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness
 from clussvc.ports import ClusterAccess
@@ -32,29 +30,15 @@ def _query_nodes(access: ClusterAccess, question: Mapping[str, Any], *nodes: str
 def device_access(access: ClusterAccess) -> Problems:
     """Return each node's problem with the quorum disk or witness.
 
-    From functional level 2 on, these are in the replicated configuration. Below it, or without quorum, the nodes are
-    queried.
+    These are in the replicated configuration. Without quorum, the nodes are queried.
     """
     config, view = access.config(), access.view()
     if not config.quorum_device_description:
         return {}
-    if config.level < 2 or not view.holds_quorum:
+    if not view.holds_quorum:
         return _query_nodes(access, {"topic": "quorum-access"})
     found: Problems = {node.name: node.quorum_trouble if node.up else None for node in config.nodes.values()}
     return found | {config.node_name(view.node): view.disk_problem if config.quorum.on_disk else view.witness_problem}
-
-
-def config_with_access(access: ClusterAccess) -> Config:
-    """Return the configuration for simulations, with each node's problem with the quorum disk or witness.
-
-    Below functional level 2 the configuration does not store these problems, so the nodes are queried.
-    """
-    config = access.config()
-    if config.level >= 2 or not config.quorum_device_description:
-        return config
-    problems = device_access(access)
-    nodes = {key: replace(node, quorum_trouble=problems.get(node.name) or "") for key, node in config.nodes.items()}
-    return replace(config, nodes=nodes)
 
 
 def probe_device(access: ClusterAccess, *, may_write: bool) -> tuple[Problems, Answers]:
@@ -137,15 +121,6 @@ def unreachable_node(access: ClusterAccess) -> str:
         if silent and node in config.nodes and config.nodes[node].up:
             return config.node_name(node)
     return ""
-
-
-def profile_level_refusal(config: Config, common: Mapping[str, object]) -> Report | None:
-    """Refuse a timing profile that needs a higher functional level, which ``apply`` would only call unknown."""
-    for name, value in common.items():
-        timing = parse_profile(value) if name.casefold() == "timingprofile" and isinstance(value, str) else None
-        if config.level < 2 and timing is not None and timing.profile not in RELEASED_PROFILES:
-            return reports.needs_level(2, config.level)
-    return None
 
 
 def timing_refusal(access: ClusterAccess, wanted: Timing) -> Report | None:

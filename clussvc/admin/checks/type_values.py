@@ -171,8 +171,6 @@ def _objection(
 ) -> tuple[Report | None, Mapping[Remark, str]]:
     """Return the refusal of the type's ``check`` or ``check_config``, and the remarks of the latter."""
     info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
-    if not config.types:
-        return None, {}  # Functional level 0: every node validates as release 0.1.0 did.
     if info is None:
         return None, {}
     if check_private(config, info, resource.private):

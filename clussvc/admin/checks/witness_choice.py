@@ -51,7 +51,7 @@ def choose_witness(
     config, is_store = access.config(), is_store_url(witness.path)
     if not credential and witness.path == config.witness.path:
         credential = config.witness_credential
-    if refusal := _argument_refusal(config.level, witness.path, credential) or refusal_without_quorum(access):
+    if refusal := _argument_refusal(witness.path, credential) or refusal_without_quorum(access):
         return refusal
     try:
         _prepare(access, witness, credential, consent)
@@ -93,13 +93,11 @@ def _not_replaced(reason: str) -> Report:
     return replace(reports.witness_refused(""), message=f"The credential was not replaced, because {reason}.")
 
 
-def _argument_refusal(level: int, path: str, credential: str) -> Report | None:
+def _argument_refusal(path: str, credential: str) -> Report | None:
     if not is_store_url(path):
         if credential and not path.startswith("/"):
             return reports.witness_refused("it is not a URL; for a witness daemon, write witness://HOST")
         return reports.witness_refused("a directory takes no credential") if credential else None
-    if level < 2:
-        return reports.needs_level(2, level)
     if len(path) > WITNESS_PATH_LENGTH_MAX:
         return reports.witness_refused(f"its URL is longer than {WITNESS_PATH_LENGTH_MAX} characters")
     try:

@@ -15,7 +15,7 @@ from clussvc.codec import to_plain
 from clussvc.global_update.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.properties import DWORD_MAX, PROPERTIES, default_at_level
+from clussvc.model.properties import DWORD_MAX, PROPERTIES
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 
 OMITTED: Final = "omitted values"
@@ -30,10 +30,7 @@ _LINKS: Final[Mapping[str, Plain]] = {
 
 
 def without_defaults(document: Plain) -> Plain:
-    """Return an export without the values that equal their defaults.
-
-    These are the defaults of the newest functional level, so that the file keeps its meaning after an upgrade.
-    """
+    """Return an export without the values that equal their defaults."""
     defaults: dict[str, Plain] = {kind: _defaults(kind, LEVEL_MAX) | {RESOURCES: {}} for kind in PROPERTIES}
 
     def shortened(kind: str, entry: Plain) -> Plain:
@@ -66,7 +63,7 @@ def with_defaults(document: Plain, config: Config) -> Plain:
 def _defaults(kind: str, level: int) -> Plain:
     """Return the defaults as an export writes them. The marks of secrets have none, since no export removes them."""
     known = (each for each in PROPERTIES[kind] if not each.read_only and each.level <= level)
-    values = {each.name: default_at_level(each, level) for each in known if each.name != SECRET_PROPERTIES}
+    values = {each.name: each.default for each in known if each.name != SECRET_PROPERTIES}
     return {name: -1 if value == DWORD_MAX else to_plain(value) for name, value in values.items()} | _LINKS.get(
         kind, {}
     )

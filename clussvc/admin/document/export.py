@@ -56,14 +56,11 @@ def document_of(config: Config, *, reveal: bool = False) -> Plain:
 
 
 def with_aliases(config: Config, document: Plain) -> Plain:
-    """Return an export with the documented names of the resource types instead of the stored ones.
-
-    Below functional level 2 the names stay, because a node of an earlier release may have to apply the document.
-    """
+    """Return an export with the documented names of the resource types instead of the stored ones."""
 
     def name_of(stored: str) -> str:
         alias = display_name(stored)
-        return stored if config.level < 2 or alias.casefold() in config.types else alias
+        return stored if alias.casefold() in config.types else alias
 
     def renamed(group: Plain) -> Plain:
         return {RESOURCES: {name: each | {TYPE: name_of(each[TYPE])} for name, each in group[RESOURCES].items()}}

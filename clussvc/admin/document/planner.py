@@ -35,7 +35,6 @@ from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import AMOUNTS, Assigned, from_document
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
-from clussvc.global_update.defaults import initial_failover_delay
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
     DEPENDENCIES,
@@ -53,10 +52,11 @@ from clussvc.global_update.secret_values import marked_names
 from clussvc.model.aliases import display_name, resolve_alias
 from clussvc.model.config import Config, FenceDevice, Group, Node, Resource
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
-from clussvc.model.properties import BadValue, common_values, convert, default_at_level, find_property, kind_of
+from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import Timing
 from clussvc.model.user_input.foreign_keys import hint_for
 from clussvc.model.user_input.programs import FILE_LISTS
@@ -225,7 +225,7 @@ class _Planner:
             moving = (self._config.resource_named(each) for each in entry.get(RESOURCES) or {})
             owners = [self._config.groups[each.group].owned for each in moving if each is not None]
             yield api.group.create(name, *(self._config.node_name(each) for each in owners[:1] if each))
-            group = _new_group(self._config, name)
+            group = _new_group(name)
         yield from self._values(
             "Group", (name,), group, _without(entry, RESOURCES, PREFERRED_OWNERS, WISH, *REFERENCE_PROPERTIES)
         )
@@ -274,7 +274,7 @@ class _Planner:
             blank = Resource(id=ResourceId(name.casefold()), name=name, type="", group=GroupId(""))
             present = [self._config.resources[each].name for each in (resource or blank).depends_on]
             needed = _listed(entry.get(DEPENDENCIES, present), self._is_resource)
-            enabled = not _differs(blank, ENABLED, _assigned(ENABLED, entry.get(ENABLED)), self._config.level)
+            enabled = not _differs(blank, ENABLED, _assigned(ENABLED, entry.get(ENABLED)))
             certain = () if entry.get(ALTERNATIVES, (resource or blank).alternatives) else needed
             planned.append(
                 replace(blank, enabled=enabled, depends_on=tuple(ResourceId(each.casefold()) for each in certain))
@@ -302,7 +302,7 @@ class _Planner:
         current_group = self._config.groups[resource.group].name
         if current_group.casefold() != group.casefold():
             yield api.resource.move(name, group)
-        settable = {SEPARATE: entry[SEPARATE]} if SEPARATE in entry and self._config.level else {}
+        settable = {SEPARATE: entry[SEPARATE]} if SEPARATE in entry else {}
         yield from self._values("Resource", (name,), resource, own | settable)
 
     def _dependencies(self, name: str, entry: Plain, *, adding: bool) -> Iterator[Change]:
@@ -336,12 +336,12 @@ class _Planner:
         yield from _checkpoint_changes(name, entry, former)
 
     def _possible_owners(self, name: str, present: Sequence[NodeId] | None, entry: object) -> Iterator[Change]:
-        """Yield the changes to the possible owners. Below level 2, a list of all nodes is as good as no list."""
+        """Yield the changes to the possible owners."""
         nodes = {*self._config.nodes}
         now = nodes if present is None else {*present}
         every = entry in (EVERY_NODE, [EVERY_NODE], None)
         wanted = nodes if every else {*self._nodes("resource", name, entry)}
-        if wanted == nodes and every != (present is None) and self._config.level >= 2:
+        if wanted == nodes and every != (present is None):
             yield api.resource.set_all_owners(name, not every)
             return
         for change, some in ((api.resource.add_owner, wanted - now), (api.resource.remove_owner, now - wanted)):
@@ -363,7 +363,7 @@ class _Planner:
         """Yield the change of the desired state. A new object whose secrets were omitted stays offline."""
         missing = missing_secrets(entry, entry.get(PARAMETERS) or {})
         if WISH in entry and not (item is None and missing):
-            blank = _new_group(self._config, name)
+            blank = _new_group(name)
             yield from self._values(object_, (name,), item or blank, {WISH: entry[WISH]}, whole=False)
 
     def _nodes(self, kind: str, owner: str, entry: object) -> tuple[NodeId, ...]:
@@ -412,7 +412,7 @@ class _Planner:
             _check_mappings(item.name, info, _without(entry, PARAMETERS), private)
         shown = item.effective if isinstance(item, RegisteredType) else item
         given = {name: _assigned(name, value) for name, value in _without(entry, PARAMETERS, LEFT_OUT).items()}
-        common = {name: one for name, one in given.items() if _differs(shown, name, one, self._config.level)}
+        common = {name: one for name, one in given.items() if _differs(shown, name, one)}
         if isinstance(item, RegisteredType) and self._prune:
             common |= dict.fromkeys(_without(entry_of(self._config, item), PARAMETERS, LEFT_OUT, *given))
         wanted = self._private(item, private, {*map(str.casefold, missing_secrets(entry))}, whole=whole)
@@ -487,23 +487,22 @@ def _file_decides(config: Config, item: ConfigObject, name: str, *, removing: bo
     return type_of(config, item).file_may_set(name, present)
 
 
-def _new_group(config: Config, name: str) -> Group:
-    return Group(id=GroupId(""), name=name, failover_delay_s=initial_failover_delay(config.level))
+def _new_group(name: str) -> Group:
+    return Group(id=GroupId(""), name=name, failover_delay_s=MEASURED_DELAY)
 
 
-def _differs(item: Any, name: str, one: Assigned | None, level: int) -> bool:
+def _differs(item: Any, name: str, one: Assigned | None) -> bool:
     """Return whether a common property has to change. An invalid value counts as changed, so that it is refused."""
     known = find_property(kind_of(item), name)
     if known is None:
         return True
-    default = default_at_level(known, level)
-    converted = {name: default} if one is None else values.common_changes(item, [one], [])
+    converted = {name: known.default} if one is None else values.common_changes(item, [one], [])
     if isinstance(converted, Report):
         return True
     value = converted[name]
     if one is None and isinstance(item, TypeDeclaration):
         return True
-    stored = convert(known, default if value is None else value)
+    stored = convert(known, known.default if value is None else value)
     if isinstance(stored, Timing):
         # The lease is state: it depends on the quorum, and on what the profile auto has measured.
         return bool(stored.setting != item.timing.setting)

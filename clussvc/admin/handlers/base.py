@@ -11,8 +11,7 @@ if the object that it named no longer exists.
 A request with risks (:mod:`clussvc.admin.guard`) is refused unless its keyword ``accept`` names each of them. The steps
 of an operation are exempt, because its start was assessed.
 
-Every change accepts the keyword ``reason``. From functional level 1 on, the event history records it with the caller's
-name.
+Every change accepts the keyword ``reason``. The event history records it with the caller's name.
 
 A query is answered at once from the configuration that this node has applied, which may be stale. With ``fresh=True``
 the node first commits an empty update and waits for it, so the query sees every change that was acknowledged before the

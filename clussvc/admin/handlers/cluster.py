@@ -46,7 +46,7 @@ from clussvc.diagnostics.status.overview import overview
 from clussvc.diagnostics.status.tolerance import tolerance
 from clussvc.global_update import updates
 from clussvc.global_update.apply.cluster import set_cluster_properties
-from clussvc.global_update.apply.credentials.certificates import FORGETTING_LEVEL, is_revoked
+from clussvc.global_update.apply.credentials.certificates import is_revoked
 from clussvc.global_update.result import Accepted
 from clussvc.global_update.updates import Update
 from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
@@ -65,12 +65,11 @@ from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.messages import Flag, Listed, Message, Suggestion
+from clussvc.model.messages import Flag, Listed
 from clussvc.model.properties import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
-from clussvc.model.resources.cluster_address import ADDRESS_LEVEL, cluster_hosts, parse_cluster_address
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.cluster_address import cluster_hosts, parse_cluster_address
 from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
@@ -128,11 +127,6 @@ class ClusterHandler(Handler):
         for text, remedy in order_questions(self.config):
             self.risks.append(Risk.of(RiskKind.WEAKENS_PROTECTION, "fence-order", f"{text} {remedy}"))
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
-
-    @makes(api.cluster.adopt_defaults)
-    def adopt_defaults(self) -> Update:
-        self.require_level(STARTS_LEVEL)
-        return updates.AdoptDefaults()
 
     @answers(api.cluster.progress)
     def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> ProgressReport:
@@ -199,12 +193,6 @@ class ClusterHandler(Handler):
 
     @makes(api.cluster.shut_down)
     def shut_down(self) -> Update:
-        if self.config.level < 2:
-            message = Message(
-                "Stopping the whole cluster needs functional level 2; run '{command}' first.",
-                command=Suggestion("upgrade finish"),
-            )
-            raise Refused(reports.Report(code="not-supported", status=50, message=message))
         for operation in (operation for operation in self.config.operations if not operation.ended):
             text = (
                 f"Operation {operation.number} ({operation.description}) is running. The stop may make it fail;"
@@ -217,7 +205,6 @@ class ClusterHandler(Handler):
     @makes(api.cluster.set_properties)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
         update = updates.SetClusterProperties(common=common_changes_of(self.config, assigned, reset), quicker=True)
-        raise_if_refused(quorum_checks.profile_level_refusal(self.config, update.common))
         if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
             raise_if_refused(quorum_checks.timing_refusal(self.access, preview.config.timing))
             if preview.config.fencing_required and "fencingrequired" in map(str.casefold, update.common):
@@ -359,7 +346,6 @@ class ClusterHandler(Handler):
 
     @makes(api.cluster.set_address)
     def set_address(self, address: str, interface: str = "", name: str = "") -> DeferredUpdate:
-        self.require_level(ADDRESS_LEVEL)
         try:
             parsed = parse_cluster_address(address)
         except ClusterError as error:
@@ -399,7 +385,7 @@ class ClusterHandler(Handler):
             raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
         self.require_quorum_if_remote("A certificate")
         created = self.access.make_admin_certificate(name=name, role=found.word)
-        if self.config.level and (self.access.view().holds_quorum or not self.caller.local):
+        if self.access.view().holds_quorum or not self.caller.local:
             refusal = self._record_certificate(name, created["id"], found.word, created["certificate"])
             if refusal is not None and (refusal.code == "limit-reached" or not self.caller.local):
                 raise Refused(refusal)
@@ -432,22 +418,22 @@ class ClusterHandler(Handler):
         renewed = self.access.renew_admin_certificate(self.caller.certificate)
         self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
         known = next((each for each in self.config.certificates if each.key == self.caller.key), None)
-        if known is not None and self.config.level >= 2:
+        if known is not None:
             self._record_certificate(known.name, known.key, known.role, renewed["certificate"])
         return {"certificate": renewed["certificate"], "ca": renewed["ca"]}
 
     def _record_certificate(self, name: str, key: str, role: str, certificate: str) -> Report | None:
         try:
-            expires_ms = expiry_ms_of(certificate) if self.config.level >= 2 else 0
+            expires_ms = expiry_ms_of(certificate)
         except ValueError:
             expires_ms = 0
-        existing = key == self.caller.key and self.config.level >= FORGETTING_LEVEL
+        existing = key == self.caller.key
         update = updates.RecordCertificate(name=name, key=key, role=role, expires_ms=expires_ms, existing=existing)
         return self.execute(update, None)
 
     @answers(api.cluster.what_if)
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Simulation:
-        config = quorum_checks.config_with_access(self.access)
+        config = self.config
         hypothesis = self._hypothesis(kind, event, name, to)
         return encoded(checked_simulation(self.access, config, hypothesis, wall_ms()))
 
@@ -463,7 +449,7 @@ class ClusterHandler(Handler):
 
     def _tolerance(self, kind: str, *, check_now: bool = True) -> Tolerance:
         def analyze() -> Resilience:
-            config = quorum_checks.config_with_access(self.access)
+            config = self.config
             checked = check_all(self.access, config) if check_now else Checked(config=config)
             found = tolerates_failure(config, kind, now_ms=wall_ms(), checked=checked.config)
             unchecked = checked.unchecked
@@ -547,7 +533,7 @@ class ClusterHandler(Handler):
             "profile": self.config.timing.setting,
             "lease_ms": self.config.timing.lease_ms,
             "lease_because": self.config.lease_because,
-            "recommended_lease_ms": recommended_lease_ms(measured) if self.config.level >= 2 else 0,
+            "recommended_lease_ms": recommended_lease_ms(measured),
             "interval_ms": measured.interval_ms,
             "sender_late_ms": measured.sender_late_ms,
             "core_late_ms": measured.core_late_ms,

@@ -34,7 +34,6 @@ from clussvc.api.support.arguments import Shown
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.undo_marks import undo_cause
 from clussvc.global_update.updates import AssignGroup, Batch, ExpectValue, RecordUndo, Update
 from clussvc.groups.impact.values import Deletion, Impact
 from clussvc.model.config import Config
@@ -149,8 +148,6 @@ class ConfigurationHandler(Handler):
 
     @makes(api.configuration.undo)
     def undo(self, cursor: int, digest: str, resume: bool = False) -> DeferredUpdate:
-        if self.config.level < 2:  # RecordUndo is not available, so only the reason can tell.
-            self.reason = ": ".join(filter(None, (undo_cause(cursor), self.reason)))
         return self._next_step(
             lambda: self._changes_to_undo(cursor, resume=resume)[0], digest, restores=True, undone=cursor
         )
@@ -184,7 +181,7 @@ class ConfigurationHandler(Handler):
             now, waiting = _split(self.config, changes)
             dry_run = DryRun(self.access, restoring=restores)
             step = next(steps_of(now or waiting), [])
-            if undone and self.config.level >= 2:
+            if undone:
                 dry_run.execute(RecordUndo(event=undone, partial=len(step) < len(changes)))
             batch = self.prepare_batch(dry_run, step, identifier)
             self.types_checked, self.of_document = True, True
@@ -347,11 +344,11 @@ class ConfigurationHandler(Handler):
         return named + changes, notes + found.notes
 
     def _history_complete_since(self, cursor: int) -> bool:
-        """Return whether every change since the cursor is numbered. Below functional level 1 none is."""
+        """Return whether every change since the cursor is numbered. A history from before an upgrade may not be."""
         oldest = self.access.history(after=0, limit=1)
         reaches = bool(oldest) and (oldest[0].cursor <= cursor or oldest[0].record.name == "cluster.formed")
         raised = self.access.history(after=cursor, limit=1, only=Selection(kind="cluster.level"))
-        return self.config.level > 0 and reaches and not raised
+        return reaches and not raised
 
     def _wait_for_history(self, number: int) -> None:
         """Wait for the latest change, which is written to the event history shortly after it is applied."""

@@ -91,7 +91,7 @@ class EventStreamHandler(Handler):
         answers = [reply["entries"] for reply in replies if reply.get("whole")]
         most: list[object] = max(answers, key=len, default=[])
         sent = from_plain(list[HistoryEntry], most)
-        redactor = self.access.redactor()  # A node of an earlier release sends events with their secrets.
+        redactor = self.access.redactor()  # Events that an earlier release stored may contain secrets.
         safe = (replace(entry, record=redacted(entry.record, redactor, frozenset())) for entry in sent)
         found = list(islice(filter(only.matches, visible_events(self.access, safe)), limit))
         read = found if len(found) == limit else sent

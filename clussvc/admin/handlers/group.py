@@ -244,7 +244,6 @@ class GroupHandler(Handler):
 
     def _rebalancing(self) -> list[tuple[RebalanceMove, updates.MoveGroup]]:
         config = self.config
-        self.require_level(2)
 
         def row(move: updates.MoveGroup) -> RebalanceMove:
             group = config.groups[move.group]

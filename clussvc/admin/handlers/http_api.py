@@ -29,13 +29,12 @@ from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.security.api_tokens import PREFIX, SECRET_BYTES, ApiToken, hash_of
 from clussvc.model.security.certificate_expiry import issue_time_ms
-from clussvc.model.security.deploy_role import DEPLOY_ROLE, DEPLOY_TOKEN_LEVEL
+from clussvc.model.security.deploy_role import DEPLOY_ROLE
 
 if TYPE_CHECKING:
     from clussvc.api.results.access import HttpApiStatus, HttpEndpoint, Identity, NewToken, TokenStatus
 
 SETTING: Final = "HttpApi"
-TOKEN_LEVEL: Final = 3
 VALID_DAYS_MAX: Final = 3_650
 
 
@@ -120,7 +119,6 @@ class TokenHandler(Handler):
         return RevokeApiToken(name=name)
 
     def _deployable(self, name: str) -> GroupId:
-        self.require_level(DEPLOY_TOKEN_LEVEL)
         try:
             group = self.group(name)
         except Refused as refused:
@@ -130,7 +128,6 @@ class TokenHandler(Handler):
         return group.id
 
     def _check(self, name: str) -> None:
-        self.require_level(TOKEN_LEVEL)
         # The message does not quote the name, which may be a secret that was given by mistake.
         if not re.fullmatch(r"\w[\w.@-]{0,63}", name, re.ASCII):
             raise BadArgument("The name of a token has 1 to 64 letters, digits or the signs _ . @ -.")

@@ -9,7 +9,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
-from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.probes import find_adoption
 from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
@@ -156,7 +155,7 @@ class InsightHandler(Handler):
                 return [present.unsafe_shutdown(node), f"{self.config.node_name(other)} holds no lease."]
         if reason := indispensable_nodes(self.config, self.access.view()).get(node.id):
             return [present.unsafe_shutdown(node), reason]
-        stored = quorum_checks.config_with_access(self.access)
+        stored = self.config
         checked = check_others(self.access, stored, node)
         sentences = present.describe_shutdown(checked.config, node, wall_ms(), stored, self._last_move_ms)
         return [*sentences, *checked.unchecked]

@@ -16,7 +16,6 @@ from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
-from clussvc.global_update.apply.credentials.certificates import FORGETTING_LEVEL
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
     Batch,
@@ -65,9 +64,8 @@ class UpkeepHandler(ConsoleAccess):
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
         if not seconds and maintenance_key(target) not in self.config.holds:
             self.notes.append(NOT_IN_MAINTENANCE.format(kind=kind, name=target.name))
-        left_ms = seconds * 1000 if self.config.level >= 2 else 0
         until_ms = seconds and int(time.time() + seconds) * 1000
-        update = SetMaintenanceMode(key=maintenance_key(target), until_ms=until_ms, left_ms=left_ms)
+        update = SetMaintenanceMode(key=maintenance_key(target), until_ms=until_ms, left_ms=seconds * 1000)
         replicas = self._replicas_held_with(target, until_ms) if isinstance(target, Group) else []
         return Batch(updates=(update, *(replace(update, key=key) for key in replicas))) if replicas else update
 
@@ -159,17 +157,11 @@ class UpkeepHandler(ConsoleAccess):
     @answers(api.upkeep.rotate_keys)
     def rotate_keys(self, dry: bool = False, why: str = "") -> KeyRotation:
         self.reason = self.checked_reason(why)
-        if not self.config.level:
-            raise BadArgument(
-                "Nodes of earlier releases cannot rotate keys; run '{command}' first.",
-                command=Suggestion("upgrade finish"),
-            )
         nodes, caller = self._key_states(), self.caller
         number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
         valid_names = {each.name for each in self.config.certificates if not each.revoked}
         if not dry:
-            existing = self.config.level >= FORGETTING_LEVEL
-            own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word, existing=existing)
+            own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word, existing=True)
             for update in (own, RotateKeys(number=number)):
                 raise_if_refused(self.execute(update, None))
             self._rotate(number, nodes)

@@ -220,7 +220,7 @@ class NlbHandler(Handler):
     def delete(self, name: str, whole_group: bool = False) -> Update:
         doomed = resources_to_delete(self.config, self.nlb_cluster(name)[0], whole_group=whole_group)
         deletions = tuple(updates.DeleteResource(resource=each.id) for each in doomed)
-        return updates.Batch(updates=deletions, whole=self.config.level >= 1) if deletions[1:] else deletions[0]
+        return updates.Batch(updates=deletions, whole=True) if deletions[1:] else deletions[0]
 
     def _set_hosts(self, resource: Resource, instance: NlbProperties, hosts: list[HostParameters]) -> Update:
         ordered = sorted(hosts, key=lambda one: (one.host, one.node))

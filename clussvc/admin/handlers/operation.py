@@ -32,8 +32,8 @@ from clussvc.global_update.apply.operations import operation_not_found
 from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation, Update
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
-from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_operation
-from clussvc.model.reports import Report, needs_level
+from clussvc.model.operations import Lock, Operation, find_operation
+from clussvc.model.reports import Report
 from clussvc.model.security.risks import ALL, NEEDS_FORCE, Risk, RiskKind
 from clussvc.model.win32 import Win32
 from clussvc.operations.leftovers import abandoned_progress, leftovers_of
@@ -153,8 +153,6 @@ def _start(handler: Handler, declared: StartType[Any], request: RequestId, argum
     from clussvc.operations import planning
     from clussvc.operations.arguments import redactor_of
 
-    if handler.config.level < OPERATIONS_LEVEL:
-        return needs_level(OPERATIONS_LEVEL, handler.config.level)
     accepted = handler.accepted
     if "force" in arguments:
         # Such a request also checks in its steps, when only this argument is left of the caller's consent.

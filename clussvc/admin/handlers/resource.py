@@ -16,7 +16,6 @@ from clussvc.admin.checks.network.primary_address import with_primary_address
 from clussvc.admin.checks.paths.implied_requests import with_implied_starts, with_implied_stops
 from clussvc.admin.checks.promotion import (
     ban_refusal,
-    force_refusal,
     force_update,
     with_best_placement,
 )
@@ -46,7 +45,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.figures import METRICS_TOPIC, running_on
 from clussvc.model.security.access_lists import SECURITY
-from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
+from clussvc.model.user_input.file_digests import with_digests
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL
 from clussvc.resource_manager.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
 from clussvc.resource_manager.known_types import is_disk
@@ -201,7 +200,6 @@ class ResourceHandler(Handler):
 
     @makes(api.resource.force_leader)
     def force_leader(self, name: str, node: str) -> Update:
-        raise_if_refused(force_refusal(self.config, self.resource(name)))
         raise_if_refused(ban_refusal(self.config, self.resource(name), self.node(node).id))
         primary = dto.resource_of(self.config, self.resource(name), self.access.view())
         self.risks += promotion_risks(primary, self.node(node).name)
@@ -301,8 +299,7 @@ class ResourceHandler(Handler):
             **raise_if_refused(private_changes(resource.name, resource.private, info, expected or [], [], marked)),
             **dict.fromkeys(expected_absent or []),
         }
-        if self.config.level >= FILES_LEVEL:
-            preconditions = with_digests(preconditions)
+        preconditions = with_digests(preconditions)
         update = updates.SetResourceProperties(resource=resource.id, private=changes, expected_private=preconditions)
         return with_primary_address(self.access, update, self.notes)
 

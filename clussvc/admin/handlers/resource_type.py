@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc import api
@@ -15,7 +14,7 @@ from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import type_refused
-from clussvc.model.resources.resource_type import TypeDeclaration, for_level
+from clussvc.model.resources.resource_type import for_level
 from clussvc.resource_manager.known_types import known_types, type_names
 from clussvc.resource_manager.type_versions import version_conflict
 
@@ -28,24 +27,13 @@ class ResourceTypeHandler(Handler):
 
     @answers(api.resource_type.types)
     def types(self, name: str | None = None) -> list[TypeRow]:
-        found = [dto.type_of(self._documented(each)) for each in ([name] if name else type_names(self.config))]
+        found = [dto.type_of(self.type_info(each)) for each in ([name] if name else type_names(self.config))]
         if name:
             here = self.config.node_name(self.access.node_id())
             reply = self.access.inquire({"topic": "suspension", "type": found[0]["name"]}, [here]).get(here, {})
             if reply.get("summary"):
                 return [{**found[0], "suspension": reply["summary"]}]
         return found
-
-    def _documented(self, name: str) -> TypeDeclaration:
-        """Return a type's declaration. The table for level 0 has no property descriptions, so they are added."""
-        info = self.type_info(name)
-        if self.config.types:
-            return info
-        installed = (
-            known for each in self.access.installed_types() if each.name == info.name for known in each.private
-        )
-        docs = {known.name: known.doc for known in installed}
-        return replace(info, private=tuple(replace(each, doc=docs.get(each.name, "")) for each in info.private))
 
     @answers(api.resource_type.private)
     def private(self, name: str | None = None) -> list[PropertyRow]:
@@ -82,11 +70,6 @@ class ResourceTypeHandler(Handler):
         declaration = for_level(found, self.config.level)
         if conflict := version_conflict(self.config, declaration):
             raise Refused(type_refused(found.name, f"it {conflict.reason}; {conflict.remedy}"))
-        if found.package and declaration != found:
-            self.notes.append(
-                f"Below functional level 3, {found.name} is registered without its units, capabilities and other"
-                " traits. It gets them with: cluster upgrade finish"
-            )
         register = updates.RegisterType(declaration=declaration)
         intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}
         common = {each: value for each, value in intervals.items() if value is not None}

@@ -7,9 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
-from clussvc.compat.answers import lacks_topic
 from clussvc.global_update.updates import SetSelfFencing, Update
-from clussvc.membership.self_fencing import METHODS_OF_SETTING, SELF_FENCING_LEVEL, SELF_FENCING_TOPIC
+from clussvc.membership.self_fencing import METHODS_OF_SETTING, SELF_FENCING_TOPIC
 from clussvc.model.messages import Listed
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
@@ -32,7 +31,6 @@ class SelfFenceHandler(Handler):
 
     @makes(api.self_fence.enable)
     def enable(self, method: str = "auto") -> Update:
-        self.require_level(SELF_FENCING_LEVEL)
         rows = self._test(method)
         failures = [f"{row['node']}: {row['detail']}." for row in rows if not row["methods"]]
         if failures:
@@ -48,7 +46,6 @@ class SelfFenceHandler(Handler):
 
     @makes(api.self_fence.disable)
     def disable(self) -> Update:
-        self.require_level(SELF_FENCING_LEVEL)
         return SetSelfFencing(setting="")
 
     def _test(self, method: str) -> list[SelfFenceNode]:
@@ -63,8 +60,6 @@ class SelfFenceHandler(Handler):
 
 def _row(node: str, reply: Mapping[str, Any]) -> SelfFenceNode:
     silence = reply.get("silent", "")
-    if lacks_topic(silence, SELF_FENCING_TOPIC):
-        silence = "it runs an earlier release"
     return {
         "node": node,
         "reachable": not silence,

@@ -1,4 +1,4 @@
-"""Operations for commands and programs, at any functional level.
+"""Operations for commands and programs.
 
 Every function raises CommandRefused or ClusterError, as the client does. An operation that has started and failed
 raises nothing: its row has the ``error``.
@@ -17,7 +17,6 @@ from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.admin.endpoints import RECONNECT_S
 from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
-from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.operations import planning
 from clussvc.operations.arguments import PACKED_BYTES_MAX, pack
@@ -47,11 +46,10 @@ def perform(
 ) -> OperationRow:
     """Start an operation, pass its progress sentences to ``show``, and return it when it ends or after ``limit_s``.
 
-    ``started`` is called once the service has the operation. It then continues whatever happens to this process. Below
-    functional level 3, or with ``in_client``, this process runs the steps instead, and returns only at their end.
+    ``started`` is called once the service has the operation. It then continues whatever happens to this process. With
+    ``in_client``, this process runs the steps instead, and returns only at their end; see :func:`fits_into_log`.
     """
-    version = client.send(api.cluster.version())
-    if version.get("level", 0) >= OPERATIONS_LEVEL and not in_client:
+    if not in_client:
         row = client.send(start, request_id=request_id, reason=reason, accept=accept)
         started(row)
         return follow(client, row, limit_s=limit_s, show=show, until=until)
@@ -59,16 +57,12 @@ def perform(
         operation = planning.new_operation(
             ClientConnection(client), *_parts(start), lambda _: None, accepted=accept, in_client=True
         )
-    reason = (reason or operation.description) if "level" in version else ""
-    return operation_row(ClientDriver(client, operation, reason, show).run())
+    return operation_row(ClientDriver(client, operation, reason or operation.description, show).run())
 
 
 def preview(client: ClusterClient, start: Start) -> OperationPreview:
     """Return what an operation would do, with its risks. It is refused if its start would be."""
-    if client.send(api.cluster.version()).get("level", 0) >= OPERATIONS_LEVEL:
-        return client.send(api.operation.preview(start))
-    with as_refusal():
-        return planning.preview(ClientConnection(client), *_parts(start), lambda _: None)
+    return client.send(api.operation.preview(start))
 
 
 def risks_of(planned: OperationPreview) -> list[Risk]:

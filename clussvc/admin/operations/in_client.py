@@ -1,4 +1,4 @@
-"""Runs an operation in a client, for a cluster below functional level 3. The record is only in memory."""
+"""Runs an operation in a client, if its arguments are too large for the Raft log. The record is only in memory."""
 
 from __future__ import annotations
 
@@ -60,9 +60,6 @@ class ClientConnection:
                 failed = Failed(refused.report.status, refused.report.message, refused.report.code)
             except ClusterError as error:
                 failed = Failed(_STATUS_OF_ERROR.get(error.code, 1), error.message, error.code)
-            except AttributeError:
-                message = f"The answering node runs an earlier release, which lacks {request.object}.{request.method}."
-                failed = Failed(Win32.NOT_SUPPORTED, message, "not-supported")
             else:
                 self._lost_s = None
                 return result
@@ -78,7 +75,6 @@ class ClientDriver(ClientConnection):
     """Runs one operation in this process. Nothing is locked, and a killed process leaves the operation unfinished."""
 
     def __init__(self, client: ClusterClient, operation: Operation, reason: str, show: Callable[[str], None]) -> None:
-        """An empty ``reason`` is not sent, since the earliest release refuses one."""
         super().__init__(client, RECONNECT_S)
         self._operation, self._reason, self._show = replace(operation, started_ms=wall_ms()), reason, show
         self._cancelled_by = ""

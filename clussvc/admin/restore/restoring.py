@@ -25,7 +25,7 @@ from clussvc.model.user_input.phrases import abbreviated
 IDENTIFIERS: Final = "identifiers"
 """The section that marks a backup's document: for each kind of object, the names by id."""
 FIXED: Final = "Fixed"
-"""The part of that section with the settings that a restore only compares. Earlier releases ignore it."""
+"""The part of that section with the settings that a restore only compares."""
 KEPT_SHOWN_MAX: Final = 10
 
 

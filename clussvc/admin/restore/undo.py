@@ -240,13 +240,12 @@ def _unset_owners(
     if each.old[POSSIBLE_OWNERS] is not None and not (is_unset and each.new[POSSIBLE_OWNERS] is not None):
         return
     complete = {node.name for node in config.nodes.values()} <= {*values[POSSIBLE_OWNERS]}
-    if complete and config.level >= 2:
+    if complete:
         values[POSSIBLE_OWNERS] = None
     elif not is_unset:
-        why = "that cannot be removed below functional level 2" if complete else "a later change has excluded a node"
         found.notes.append(
-            f"{each.name} keeps a list of possible owners, because {why}. It will not run on a new node until you add "
-            "that node to the list."
+            f"{each.name} keeps a list of possible owners, because a later change has excluded a node. It will not run "
+            "on a new node until you add that node to the list."
         )
 
 

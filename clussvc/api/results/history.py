@@ -21,7 +21,7 @@ Outages = Encoded[TimelineRow]
 
 
 class FindingRow(TypedDict):
-    """A problem, or a check that has passed. Releases up to 0.3.0 send only the first four keys."""
+    """A problem, or a check that has passed."""
 
     level: str
     area: str

@@ -12,7 +12,6 @@ from clussvc.api.requests import encoded
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.global_update.instances import check_no_instance
 from clussvc.global_update.updates import Batch, Update
-from clussvc.model.operations import OPERATIONS_LEVEL
 
 if TYPE_CHECKING:
     from clussvc.api.requests import Encoded
@@ -28,24 +27,18 @@ class DeploymentHandler(Handler):
     def history(self, name: str) -> list[RevisionRow]:
         from clussvc.deployment.handler.history import history_of
 
-        self.require_level(OPERATIONS_LEVEL)
         group = self.group(name)
         group = self.config.groups[group.instance_of or group.id]
         return history_of(self.config, group)
 
     @answers(api.deployment.compare)
     def compare(self, source: Source) -> Comparison:
-        from clussvc.deployment.handler.pruning import PRUNE_LEVEL
-
-        if source.prune:
-            self.require_level(PRUNE_LEVEL)
         if source.document is None:
             named = self.resource(source.resource) if source.resource else self.group(source.group)
             raise_if_refused(check_no_instance(self.config, named))
         if self.caller.role is not Role.ADMINISTRATOR:
             from clussvc.deployment.handler.access.dry_runs import compare_unprivileged
 
-            self.require_level(OPERATIONS_LEVEL)
             return compare_unprivileged(self, source)
         return self._phases(source).compare()
 
@@ -60,7 +53,6 @@ class DeploymentHandler(Handler):
     def check(self, names: list[str], ticket: str) -> CheckResults:
         from clussvc.deployment.handler import instances
 
-        self.require_level(OPERATIONS_LEVEL)
         if not 1 <= len(ticket) <= 64 or not ticket.isascii():
             raise BadArgument("A ticket must have 1 to 64 ASCII characters.")
         return instances.check_now(self.access, [self.group(name) for name in names], ticket)
@@ -79,7 +71,6 @@ class DeploymentHandler(Handler):
     def server_restarts(self, name: str) -> list[ServerRestart]:
         from clussvc.deployment.handler.server_restarts import server_restarts
 
-        self.require_level(OPERATIONS_LEVEL)
         return server_restarts(self.access, self.group(name))
 
     @makes(api.deployment.replace)
@@ -137,7 +128,6 @@ class DeploymentHandler(Handler):
     def _phases(self, source: Source, groups: Sequence[GroupPlan] = ()) -> Phases:
         from clussvc.deployment.handler.phases import Phases
 
-        self.require_level(OPERATIONS_LEVEL)
         if self.caller.deploys is not None and not source.revert:
             from clussvc.deployment.handler.access.dry_runs import require_permitted
 

@@ -18,7 +18,7 @@ from clussvc.groups.preparations import is_program
 from clussvc.model.config import Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
-from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, TIMEOUT_S_MAX
+from clussvc.model.user_input.program_hooks import TIMEOUT_S_MAX
 from clussvc.model.win32 import Win32
 
 COMMAND_LENGTH_MAX: Final = 32_768
@@ -53,7 +53,6 @@ def start_command(
 
 def ask(handler: Handler, node: str, question: CommandQuestion) -> CommandState:
     """Query a node. An operation has ids of its own, so that no client can reach its hooks."""
-    handler.require_level(HOOKS_LEVEL)
     if not re.fullmatch(r"[0-9a-f]{8,64}", question.id) or question.offset < 0:
         raise BadArgument("A command id consists of 8 to 64 hexadecimal digits, and an offset is not negative.")
     if handler.caller.operation and handler.config.node_named(node) is None:
@@ -67,7 +66,6 @@ def ask(handler: Handler, node: str, question: CommandQuestion) -> CommandState:
 
 
 def _program(handler: Handler, name: str) -> Resource:
-    handler.require_level(HOOKS_LEVEL)
     resource = handler.resource(name)
     if not is_program(handler.config, resource):
         template = "Resource {name!r} is a {type}, which runs no commands. Name an application, container or task."

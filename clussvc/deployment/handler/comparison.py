@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 from typing import Final
 
 from clussvc.admin.document import BadDocument
@@ -14,7 +13,6 @@ from clussvc.compat.replica_status import settings_pending_restart
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted
 from clussvc.deployment.arguments import GroupPlan
 from clussvc.deployment.handler import revisions
-from clussvc.deployment.handler.pruning import PRUNE_LEVEL
 from clussvc.deployment.handler.target import Target
 from clussvc.deployment.rules import abandoned_revision
 from clussvc.global_update.instances import primary_resources_of, resource_instances
@@ -109,7 +107,8 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
     former = list(before.resources_of(group.id))
     known = revisions.all_revisions(before, old) if old else []
     is_unproven = old is not None and abandoned_revision(before, old) is not None
-    plan = GroupPlan(
+    was_needed = _names(before, _needed_first(former, servers, changed))
+    return GroupPlan(
         name=group.name,
         revision=known[-1].number + 1 if known else 1,
         restores=target.restores,
@@ -124,11 +123,8 @@ def _plan(before: Config, after: Config, group: Group, target: Target) -> GroupP
         start=_names(after, start),
         start_first=_names(after, (key for key in start if key in needed)),
         stop=tuple(stop),
+        restore_first=tuple(name for name in stop if name in was_needed),
     )
-    if before.level < PRUNE_LEVEL:
-        return plan
-    was_needed = _names(before, _needed_first(former, servers, changed))
-    return replace(plan, restore_first=tuple(name for name in stop if name in was_needed))
 
 
 def _needed_first(members: list[Resource], users: list[ResourceId], changed: list[ResourceId]) -> set[ResourceId]:
@@ -224,7 +220,7 @@ def notes_of(before: Config, running: Config, after: Config, target: Target, *, 
         others = [one.name for one in after.resources_of(group.id) if one.name.casefold() not in listed]
         if lists_resources and listed and others:
             remedy = f"To delete a resource: {command('resource', 'delete', others[0])}"
-            if not target.restores and before.level >= PRUNE_LEVEL:
+            if not target.restores:
                 remedy = "To delete what the file lacks, deploy it with --prune."
             yield (
                 f"Group '{group.name}' keeps {', '.join(others)}, which the {'revision' if target.restores else 'file'}"

@@ -19,6 +19,7 @@ from clussvc.admin.redaction import UnprivilegedAccess, redactor_of_call, texts_
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.handler import aftermath, comparison, omissions, pruning, revisions, rollback_notes
+from clussvc.deployment.handler.hook_plan import hooks_of
 from clussvc.deployment.handler.preflight import preflight
 from clussvc.deployment.handler.running import as_running
 from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
@@ -31,7 +32,6 @@ from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision
 from clussvc.model.states import ResourceState
-from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
 from clussvc.model.win32 import Win32
 from clussvc.ports import ClusterAccess
 from clussvc.replication.rules.risks import replication_risks
@@ -99,10 +99,7 @@ class Phases:
         risks = [*dict.fromkeys((*self._handler.risks, *found))]
         result["risks"] = [risk.text for risk in risks]
         result["risk_details"] = [*map(encoded, risks)]
-        if after.level >= HOOKS_LEVEL:
-            from clussvc.deployment.handler.hook_plan import hooks_of  # A process of release 0.4.0 cannot load it.
-
-            result["hooks"] = [*map(encoded, hooks_of(running, after, plans))]
+        result["hooks"] = [*map(encoded, hooks_of(running, after, plans))]
         return result
 
     def preflight(self, node: NodeId | None) -> Preflight:

@@ -20,7 +20,6 @@ from clussvc.nlb.config.port_rule import parse_rule
 from clussvc.nlb.config.properties import list_property
 from clussvc.resource_manager.known_types import type_of
 
-PRUNE_LEVEL: Final = 4
 PORT_RULES: Final = "PortRules"
 
 

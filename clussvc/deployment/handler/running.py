@@ -8,7 +8,7 @@ from dataclasses import replace
 from clussvc.admin.document.layout import PARAMETERS
 from clussvc.deployment.handler import revisions
 from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.replaced_values import REPLACED_LEVEL, unapplied_values
+from clussvc.global_update.replaced_values import unapplied_values
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
@@ -55,14 +55,14 @@ def _former_values(config: Config, holder: Resource) -> Values:
     if holder.state is not ResourceState.ONLINE or not holder.persistent_state or has_balancer([holder]):
         return {}
     values = {**_pending_in_revision(config, holder), **unapplied_values(config, holder)}
-    if holder.reload_failure is not None and config.level >= REPLACED_LEVEL:
+    if holder.reload_failure is not None:
         values.update(holder.reload_failure.last_good)
     names = [name for name in values if name not in holder.pinned and not type_of(config, holder).state_of(name)]
     return {name: values[name] for name in names if values[name] != holder.private.get(name)}
 
 
 def _pending_in_revision(config: Config, holder: Resource) -> Values:
-    """Return the deployed values of what waits for a restart. Nothing else records them below functional level 4."""
+    """Return the deployed values of what waits for a restart. A change from before an upgrade has no other record."""
     resource = config.resources[holder.instance_of or holder.id]
     group = config.groups[resource.group]
     revision = in_effect(group.revisions) if holder.restart_pending else None

@@ -73,7 +73,7 @@ def _whole_target(config: Config, source: Source) -> Target:
     if source.document is not None:
         groups = _groups_of(config, source.document)
         omissions.add_removals(config, groups)
-        if config.level >= pruning.PRUNE_LEVEL and source.prune:
+        if source.prune:
             deleted = pruning.unlisted_resources(config, groups)
     elif (resource := config.resource_named(source.resource)) is not None:
         private = dict.fromkeys(source.reset) | {one.name: one for one in source.private}

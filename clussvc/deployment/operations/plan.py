@@ -35,8 +35,7 @@ def plan_document(
     prune: bool = False,
 ) -> Plan:
     """Plan the deployment of a document."""
-    # The class of a running release 0.4.0 lacks the field.
-    source = Source(document=document, prune=True) if prune else Source(document=document)
+    source = Source(document=document, prune=prune)
     return _plan(cluster, source, min_healthy_s, ready_timeout_s)
 
 

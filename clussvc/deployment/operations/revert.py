@@ -45,7 +45,7 @@ def _inverse(plan: GroupPlan) -> GroupPlan:
     rolls = plan.rolls and not plan.first
     start = plan.stop if rolls else ()
     deleted = () if plan.first else plan.added
-    providers = getattr(plan, "restore_first", ())  # The class of a running release 0.4.0 lacks the field.
+    providers = plan.restore_first
     return replace(plan, rolls=rolls, start=start, start_first=providers, stop=plan.start, deleted=deleted, added=())
 
 

@@ -63,7 +63,7 @@ class DeploymentState:
 
 
 class _DeploymentStore(StateStore[DeploymentState]):
-    """Stores each phase that is reached as a flag with the phase's value as its key, as release 0.4.0 does."""
+    """Stores each phase that is reached as a flag with the phase's value as its key."""
 
     def decode(self, saved: Plain) -> DeploymentState:
         latest = next((phase for phase in reversed(Phase) if saved.get(phase.value)), Phase.PLANNED)
@@ -72,11 +72,6 @@ class _DeploymentStore(StateStore[DeploymentState]):
     def encode(self, state: DeploymentState) -> Plain:
         values = to_json(state)
         del values["phase"]
-        if not state.revert_error:
-            del values["revert_error"]  # Release 0.4.0 tests for the key.
-        for plan in values["groups"]:
-            if not plan.get("restore_first"):
-                plan.pop("restore_first", None)  # Release 0.4.0 refuses unknown keys here.
         return values | {state.phase.value: True}
 
 

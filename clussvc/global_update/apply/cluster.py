@@ -54,7 +54,7 @@ from clussvc.model.properties import BadValue, common_changes, private_changes, 
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report, bad_argument, bad_property, limit_reached, object_exists, stale
 from clussvc.model.settings import JOIN_TOKENS_MAX, RELEASED_PROFILES, covering_lease_ms
-from clussvc.patching.values.settings import PATCH_LEVEL, SCHEDULE_SETTINGS
+from clussvc.patching.values.settings import SCHEDULE_SETTINGS
 
 ADDRESSES_MAX = 16
 """The maximum number of addresses of a node, which has one on each network."""
@@ -184,7 +184,7 @@ def set_cluster_properties(config: Config, update: SetClusterProperties, at_ms: 
                 present=config.timing.profile,
             ),
         )
-    if config.level >= PATCH_LEVEL and any(config.setting(name) != changed.setting(name) for name in SCHEDULE_SETTINGS):
+    if any(config.setting(name) != changed.setting(name) for name in SCHEDULE_SETTINGS):
         changed = replace(changed, patch_scheduled_ms=at_ms)
     if "preferred_site" in common:
         changed = with_moves_to_new_site(config, changed, changed.groups)

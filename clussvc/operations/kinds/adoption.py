@@ -38,10 +38,6 @@ def plan(cluster: Planner, groups: list[str] | None = None, step_limit_s: float 
         raise Failed(
             Win32.INVALID_PARAMETER, "Adoption has several steps and must wait for them; allow it time.", "bad-argument"
         )
-    if cluster.call(api.cluster.version()).get("level", 0) < 2:
-        raise Failed(
-            Win32.NOT_SUPPORTED, "Adoption needs functional level 2; run 'cluster upgrade finish'.", "not-supported"
-        )
     probed = cluster.call(api.insight.adoption(groups or []))
     running = probed["groups"]
     for group in running:

@@ -31,10 +31,9 @@ def plan_apply(
     cluster: Planner, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None
 ) -> Plan:
     """Plan to match a document, or the configuration at an event."""
-    brief = cluster.call(api.cluster.version()).get("level_max", 0) >= 2
     description = "apply of a configuration" if cursor is None else f"rollback to event {cursor}"
-    compare = api.configuration.compare(document, prune, cursor, brief and not cluster.assesses)
-    return _plan(cluster, description, (apply_changes, brief), compare, digest)
+    compare = api.configuration.compare(document, prune, cursor, not cluster.assesses)
+    return _plan(cluster, description, (apply_changes, True), compare, digest)
 
 
 def plan_undo(cluster: Planner, cursor: int, digest: str) -> Plan:
@@ -107,7 +106,7 @@ def _retry_limit_s(refusal: Failed) -> float:
     """Return how long to retry a refused step that is waiting for the effect of the previous one."""
     if refusal.status != Win32.HOST_NODE_NOT_GROUP_OWNER:
         return 0.0
-    # Release 0.3.0 does not name the refused change.
+    # A refusal that comes from the Raft log does not name the change.
     return INSTANCES_STOP_S if refusal.report.fields.get("change") in (None, "Group.delete") else PLACEMENT_S
 
 

@@ -13,7 +13,6 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
-from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.programs.task_runs import TASK_RUNNING
 from clussvc.model.security.risks import Risk
 from clussvc.model.win32 import Win32
@@ -27,8 +26,8 @@ from clussvc.operations.rolling.turn import release_instances, take_turn
 from clussvc.operations.run import Run
 
 STABLE_FOR_S: Final = 2.0
-"""The minimum healthy time where MinHealthyTime does not apply: for replicas, which must be in sync instead, for load
-balancers, and below functional level 3.
+"""The minimum healthy time where MinHealthyTime does not apply: for replicas, which must be in sync instead, and for
+load balancers.
 """
 INCOMPLETE: Final = "restart-incomplete"
 """The error code of a restart that was made, but whose groups have failed or are not online yet."""
@@ -49,9 +48,6 @@ def plan_resource(cluster: Planner, name: str, step_limit_s: float | None = 300)
 def _plan(cluster: Planner, kind: str, name: str, step_limit_s: float | None) -> Plan:
     if step_limit_s is not None and not step_limit_s >= 0:
         raise Failed(Win32.INVALID_PARAMETER, "The limit of a step must be 0 s or more.", "bad-argument")
-    if cluster.call(api.cluster.version()).get("level_max", 0) < 2:
-        message = "The answering node runs an earlier release, which cannot restart; stop and start it instead."
-        raise Failed(Win32.NOT_SUPPORTED, message, "not-supported")
     row = cluster.call(Owner.of(kind, name).status())[0]
     name, group = row["name"], row["name" if kind == "group" else "group"]
     cluster.lock("group", waits.rows_of(cluster, [group])[0]["instance_of"] or group)
@@ -127,8 +123,6 @@ def _demands(cluster: Planner, row: Row, instances: Sequence[Row]) -> dict[str, 
     """Return whether the instances are drained first, and for how long each is watched."""
     farms = {farm for instance in instances for farm in instance.get("farms", ())}
     is_balancer = "group" in row and (row["instance_of"] or row["name"]) in farms
-    if cluster.call(api.cluster.version()).get("level", 0) < OPERATIONS_LEVEL:
-        return {}
     if is_balancer or not instances[0]["has_servers"]:
         return {}  # A host drains by itself when it stops.
     has_replicas = any(instance["in_sync"] for instance in instances)

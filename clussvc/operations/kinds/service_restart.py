@@ -30,9 +30,6 @@ _NO_PROCESS: Final = "-"
 
 def plan(cluster: Planner, name: str) -> Plan:
     """Check that the node can restart in place."""
-    if "level" not in cluster.call(api.cluster.version()):
-        message = "The answering node runs an earlier release, which does not support this command."
-        raise Failed(Win32.NOT_SUPPORTED, message, "not-supported")
     node = cluster.call(api.node.status(name))[0]["name"]
     cluster.lock("node", node)
     cluster.lock("setting", "timing")
@@ -137,8 +134,7 @@ def _lease_setting(before: Mapping[str, Any]) -> dict[str, Any] | None:
         # Unlike a change of the profile, this keeps what the nodes have measured.
         minimum_ms = before["minimum_lease_ms"]
         return {"name": "MinimumLease", "during": max(minimum_ms, LONG_LEASE_MS), "before": minimum_ms}
-    # Nodes of earlier releases do not report the lease.
-    if before.get("lease_ms", 0) >= LONG_LEASE_MS:
+    if before["lease_ms"] >= LONG_LEASE_MS:
         return None
     return {"name": "TimingProfile", "during": LONG_LEASE_PROFILE, "before": before["profile"]}
 

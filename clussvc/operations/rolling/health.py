@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
-from clussvc.operations.rolling.instances import Instance, Place, Rollout, runs_in_service
+from clussvc.operations.rolling.instances import Instance, Place, Rollout
 from clussvc.operations.rolling.state import ROLLOUT, including
 from clussvc.operations.run import Run
 
@@ -115,8 +115,6 @@ def _report_failed_check(run: Run, instance: Instance) -> None:
 
 def _check_now(run: Run, rollout: Rollout, instances: Sequence[Instance]) -> dict[str, str]:
     """Run the checks of these instances now, and return the reason for each that does not pass."""
-    if not runs_in_service(run):
-        return {}  # A node may not know the request.
     began_s = run.now_s()
     query = api.deployment.check([instance.group for instance in instances], run.new_id())
     while True:
@@ -179,7 +177,7 @@ class _Watch:
             problem = "did not stay healthy after its start" if had_started else "failed to start"
             if instance.fault or instance.failed_ms > self.known_failures.get(instance.group, 0):
                 raise unhealthy(self._run, instance, problem, instance.fault or instance.failure)
-            if had_started and not instance.has_started and not instance.stopping:
+            if had_started and not instance.ready and not instance.stopping:
                 raise unhealthy(self._run, instance, problem, self._reason(instance))
 
     def _accept_failures(self, instances: Sequence[Instance]) -> None:
@@ -189,7 +187,7 @@ class _Watch:
                 self._ready_since_s = {}
 
     def _note_readiness(self, instances: Sequence[Instance], now_s: float) -> None:
-        started = [instance for instance in instances if instance.has_started]
+        started = [instance for instance in instances if instance.ready]
         ready = [instance.place for instance in started if not instance.doubt and not instance.fault]
         self._started = {instance.place for instance in started}
         self._ready_since_s = {place: self._ready_since_s.get(place, now_s) for place in ready}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from clussvc import api
 from clussvc.model.resources.deployments import DrainedHost
@@ -23,8 +23,7 @@ class Lost(Exception):
 class Instance:
     """A running instance or failover group, as ``Group.restart_steps`` reports it.
 
-    :class:`clussvc.groups.planning.rolling_restart.RestartStep` explains the fields. Those with a default are missing
-    from the answers of release 0.3.0.
+    :class:`clussvc.groups.planning.rolling_restart.RestartStep` explains the fields.
     """
 
     group: str
@@ -33,35 +32,30 @@ class Instance:
     online: bool
     in_sync: bool
     connected: bool
-    failed_ms: int = 0
-    failure: str = ""
-    fault: str = ""
-    rejected: Mapping[str, str] = field(default_factory=dict)
-    failed_check: str = ""
-    doubt: str = ""
-    ready: bool | None = None
-    stopping: bool = False
-    moving: bool = False
-    serves: bool = False
-    can_serve: bool = False
-    farms: tuple[str, ...] = ()
-    drained: tuple[DrainedHost, ...] = ()
-    min_healthy_s: int = 0
-    outdated: bool = False
-    needs_restart: bool = False
-    reloads: tuple[str, ...] = ()
-    restart_pending: tuple[str, ...] = ()
-    unproven: bool = False
+    failed_ms: int
+    failure: str
+    fault: str
+    rejected: Mapping[str, str]
+    failed_check: str
+    doubt: str
+    ready: bool
+    stopping: bool
+    moving: bool
+    serves: bool
+    can_serve: bool
+    farms: tuple[str, ...]
+    drained: tuple[DrainedHost, ...]
+    min_healthy_s: int
+    outdated: bool
+    needs_restart: bool
+    reloads: tuple[str, ...]
+    restart_pending: tuple[str, ...]
+    unproven: bool
 
     @property
     def place(self) -> Place:
         """Its name and its node."""
         return self.group, self.node
-
-    @property
-    def has_started(self) -> bool:
-        """Whether its servers are online."""
-        return self.online if self.ready is None else self.ready
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,8 +80,6 @@ class Rollout:
 
     def instances_by_group(self, run: Run) -> list[list[Instance]]:
         """Return the running instances of each group."""
-        if len(self.groups) == 1 or not _answers_for_many(run):
-            return [instances_of(run, name, failover=self.with_failover_groups) for name in self.groups]
         answers = run.call(api.group.restart_steps_of([*self.groups], self.with_failover_groups))
         return [[from_json(Instance, row) for row in rows] for rows in answers]
 
@@ -99,13 +91,3 @@ class Rollout:
 def instances_of(cluster: Cluster, group: str, *, failover: bool = False) -> list[Instance]:
     """Return the running instances of a parallel group, or with ``failover`` also a failover group itself."""
     return [from_json(Instance, row) for row in cluster.call(api.group.restart_steps(group, failover))]
-
-
-def runs_in_service(run: Run) -> bool:
-    """Return False if a client runs the operation, as it does below functional level 3."""
-    return bool(run.current().number)
-
-
-def _answers_for_many(run: Run) -> bool:
-    """The service may be one of release 0.4.0 whose files have been replaced."""
-    return runs_in_service(run) and api.find("Group", "restart_steps_of") is not None

@@ -13,7 +13,7 @@ from clussvc.operations import waits
 from clussvc.operations.cluster import Failed
 from clussvc.operations.rolling import draining, health, replicas
 from clussvc.operations.rolling.health import UNHEALTHY
-from clussvc.operations.rolling.instances import Instance, Lost, Rollout, runs_in_service
+from clussvc.operations.rolling.instances import Instance, Lost, Rollout
 from clussvc.operations.rolling.state import REPLICAS, ROLLOUT, Turn, TurnPhase, current_turn, including
 from clussvc.operations.run import Run
 
@@ -53,8 +53,6 @@ def take_turn(
 
 def hold(run: Run, name: str, *, drain: bool) -> None:
     """Keep a group from failing over, and drain its hosts as soon as no other operation has drained one."""
-    if not runs_in_service(run):
-        return  # Nothing would clean up after a client that was killed.
     state = ROLLOUT.load(run)
     held = replace(state, touched=including(state.touched, name))
     pause_s = RETRY_PAUSE_S
@@ -173,10 +171,6 @@ def _await_trial(run: Run, rollout: Rollout) -> int:
             if not _restart_after_reload(run, rollout, instance):
                 return [instance]
 
-    if _observe(run, rollout, turn.instance).ready is None:
-        # Release 0.3.0 does not report that the restart is still to come.
-        outcome = waits.wait_until_restarted(run, turn.instance, turn.node, (), rollout.limit_s)
-        waits.require(outcome, "", UNHEALTHY)
     known_failures = {turn.instance: turn.failed_ms}
     known_failures = health.await_healthy(run, rollout, poll, rollout.min_healthy_s, known_failures, turn.was_failing)
     if any(failed_checks):  # They failed only because the server was still starting.

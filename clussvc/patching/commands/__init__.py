@@ -14,7 +14,6 @@ from clussvc.api.requests import Start
 from clussvc.api.support.arguments import assigned
 from clussvc.model.user_input import units
 from clussvc.patching.commands import screens as patching
-from clussvc.patching.operations.plan import require_level
 from clussvc.patching.values.schedule import parse_schedule
 from clussvc.patching.values.settings import PARSERS, REBOOT_POLICIES
 from cluster_cli.commands import common
@@ -102,7 +101,6 @@ def _follow(session: Session, start: Start) -> Screen:
 def wait(session: Session, timeout_s: int | None) -> Screen:
     """Follow the latest run to its end, and show its report. The command fails unless the run has succeeded."""
     session.require_terminal()
-    require_level(session.cluster)
     limit_s = timeout_s or session.limit_s()
     began_s = time.monotonic()
     shown = ""
@@ -146,7 +144,6 @@ def _outcome(session: Session, row: OperationRow) -> Screen:
 @argument("number", Number("operation", 1), required=False)
 def report(session: Session, number: int | None) -> Screen:
     """Show the report of the latest run, or of the one with that operation number."""
-    require_level(session.cluster)
     run_report = session.call(api.patch.report(number))
     return Screen(text=patching.report(session, run_report, with_error=True), data=run_report)
 
@@ -154,7 +151,6 @@ def report(session: Session, number: int | None) -> Screen:
 @query("patch show")
 def show(session: Session) -> Screen:
     """Show the stored settings, the next window and the outcome of the latest run."""
-    require_level(session.cluster)
     status = session.call(api.patch.status())
     return Screen(text=patching.status(session, status), data=status)
 
@@ -185,7 +181,6 @@ def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> 
     if [word.casefold() for word in window] == ["off"]:
         _store(session, {"PatchSchedule": ""} | ({} if time_zone is None else {"PatchTimeZone": time_zone}))
         return common.done("Patching is no longer scheduled.")
-    require_level(session.cluster)
     stored = session.call(api.patch.status())["settings"]
     text = " ".join(window) or stored["PatchSchedule"]
     zone = stored["PatchTimeZone"] if time_zone is None else time_zone or "UTC"
@@ -218,6 +213,5 @@ def _note_obstacles(session: Session) -> None:
 
 
 def _store(session: Session, settings: Mapping[str, str]) -> None:
-    require_level(session.cluster)
     values = [assigned(name, text) for name, text in settings.items() if text]
     session.change(api.cluster.set_private(values, [name for name, text in settings.items() if not text]))

@@ -11,7 +11,6 @@ from clussvc.operations.run import Run
 from clussvc.patching.operations import failed_groups, jobs, report, resuming, steps
 from clussvc.patching.operations.patch_run import PatchRun
 from clussvc.patching.values import sentences
-from clussvc.patching.values.jobs import Action
 from clussvc.patching.values.settings import option_of
 from clussvc.patching.values.stored_report import Outcome
 
@@ -103,8 +102,6 @@ def _last_step(patch: PatchRun) -> str:
 def _finish_job(patch: PatchRun) -> None:
     """Wait for the job that was under way, because neither a package manager nor a reboot can be stopped safely."""
     action = patch.turn.job
-    if patch.turn.is_updated and _last_step(patch) == steps.update_node.__name__:
-        action = Action.UPDATE  # Release 0.4.0 marks it as done before it records the result.
     if action is not None:
         jobs.run_job(patch, action, f"The {action.title} cannot be stopped")
 

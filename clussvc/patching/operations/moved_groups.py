@@ -1,4 +1,4 @@
-"""The groups that a run has moved, as one bit each. A coordinator of release 0.4.0 needs the rest of the state."""
+"""The groups that a run has moved, as one bit each."""
 
 from __future__ import annotations
 

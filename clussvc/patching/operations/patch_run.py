@@ -1,7 +1,4 @@
-"""The typed view that a step has of its run and of the current node.
-
-After an upgrade this code may run in a service of release 0.4.0, which lacks the later requests.
-"""
+"""The typed view that a step has of its run and of the current node."""
 
 from __future__ import annotations
 
@@ -90,11 +87,6 @@ class PatchRun:
 
     def _all_names(self) -> list[str]:
         return [row["name"] for row in waits.all_rows(self.run)]
-
-
-def is_in_old_service() -> bool:
-    """Return whether this process is a service of release 0.4.0 whose files were replaced."""
-    return not hasattr(api.patch, "readiness")
 
 
 def among(names: Sequence[str], *lists: Sequence[str]) -> tuple[str, ...]:

@@ -9,17 +9,15 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.model.operations import WHOLE_CLUSTER
-from clussvc.model.reports import needs_level
 from clussvc.model.security.risks import Risk, kind_of_caution
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Cluster, Failed
+from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Plan, Planner
 from clussvc.operations.typed_state import from_json
 from clussvc.patching.operations import steps, stored_state
 from clussvc.patching.operations.state import Limits, PatchState, RebootPolicy, obstacle_key
 from clussvc.patching.values.jobs import HostFacts
 from clussvc.patching.values.sentences import joined, listed
-from clussvc.patching.values.settings import PATCH_LEVEL
 from clussvc.patching.values.stored_report import OpenTurn
 
 if TYPE_CHECKING:
@@ -47,7 +45,6 @@ def plan_run_with(
 
 
 def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *, if_down: str) -> Plan:
-    require_level(cluster)
     cluster.lock(WHOLE_CLUSTER, cluster.call(api.cluster.version())["cluster"])
     outlook = cluster.call(api.patch.outlook(settings, nodes, cluster.is_preview))
     rows = outlook["nodes"]
@@ -64,7 +61,7 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         accepted=tuple(sorted(obstacles)),
         excused=tuple(outlook["not_online"]),
         retry=tuple((group, node) for group, node in outlook["failed_before"]),
-        continued={turn["node"]: from_json(OpenTurn, turn) for turn in outlook.get("open_turns", ())},
+        continued={turn["node"]: from_json(OpenTurn, turn) for turn in outlook["open_turns"]},
     )
     subject = ", ".join(order) if len(order) <= 5 else f"{len(order)} nodes"
     turns = [(step, node) for node in order for step in steps.OF_EACH_NODE]
@@ -73,14 +70,13 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
         steps=[*turns, (steps.confirm_groups, None)],
         state=stored_state.encode(state, {}),
         risks=_risks(judged),
-        warnings=[*_warnings(rows, limits), *outlook.get("task_warnings", ())],
+        warnings=[*_warnings(rows, limits), *outlook["task_warnings"]],
         details={"nodes": rows, "groups": outlook["groups"], "reboot": limits.reboot.value},
     )
 
 
 def plan_scheduled(cluster: Planner, start_ms: int, end_ms: int, missed: str = "") -> Plan:
     """Plan the one run of a window."""
-    require_level(cluster)
     window = cluster.call(api.patch.status())["due_window"]
     if window is None or (window["start_ms"], window["end_ms"]) != (start_ms, end_ms):
         raise Failed(Win32.INVALID_STATE, "That window is not due, or has already had its run.", "window-not-due")
@@ -93,14 +89,6 @@ def plan_scheduled(cluster: Planner, start_ms: int, end_ms: int, missed: str = "
         texts = [risk.text for risk in plan.risks if isinstance(risk, Risk)]
         raise Failed(Win32.INVALID_STATE, f"{joined(texts)} Nothing was changed.", "cannot-spare-node")
     return Plan(description=f"scheduled {plan.description}", steps=plan.steps, state=plan.state)
-
-
-def require_level(cluster: Cluster) -> None:
-    """Raise Failed below the functional level of patching. A client could not run the steps: they outlast its node."""
-    level = cluster.call(api.cluster.version()).get("level", 0)
-    if level < PATCH_LEVEL:
-        refusal = needs_level(PATCH_LEVEL, level)
-        raise Failed(refusal.status, refusal.message, refusal.code)
 
 
 def _require_able(row: PlannedNode, limits: Limits, if_down: str) -> None:
@@ -134,7 +122,7 @@ def _risks(rows: Sequence[PlannedNode]) -> list[Risk]:
 
 
 def _warnings(rows: Sequence[PlannedNode], limits: Limits) -> Iterator[str]:
-    skipped = [row["node"] for row in rows if not row.get("simulated", True)]
+    skipped = [row["node"] for row in rows if not row["simulated"]]
     if skipped:
         yield f"There was no time to simulate the drain of {listed(skipped)}. Each node is checked in its turn."
     nodes_by_unit: dict[str, list[str]] = {}

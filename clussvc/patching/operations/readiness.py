@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.patching.operations import report
-from clussvc.patching.operations.patch_run import PatchRun, is_in_old_service
+from clussvc.patching.operations.patch_run import PatchRun
 from clussvc.patching.values.jobs import Action
 from clussvc.patching.values.sentences import joined, listed
 from clussvc.patching.values.stored_report import OpenTurn
@@ -29,7 +29,7 @@ def record_baseline(patch: PatchRun) -> None:
 
     This is done before and after the drain: a running resource is not checked, and may hold the port of another.
     """
-    if patch.node in patch.state.continued or is_in_old_service():
+    if patch.node in patch.state.continued:
         return
     turn = report.open_turn(patch) or OpenTurn(node=patch.node, since_ms=patch.run.current().started_ms)
     digests = set(turn.unready.split())
@@ -40,8 +40,8 @@ def record_baseline(patch: PatchRun) -> None:
 def require_as_before(patch: PatchRun) -> None:
     """Wait until every check that passed before the update passes again. Raises Failed."""
     turn = report.open_turn(patch)
-    if turn is None or is_in_old_service():
-        return  # Release 0.4.0 records no baseline.
+    if turn is None:
+        return
     excused = set(turn.unready.split())
     if len(excused) >= UNREADY_MAX:
         report.add_note(patch, f"Its readiness was not verified, because {UNREADY_MAX} or more checks failed before.")

@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.operations.run import RESULT_BYTES_MAX
-from clussvc.patching.operations import moved_groups
 from clussvc.patching.operations.patch_run import PatchRun
 from clussvc.patching.values.jobs import JobStatus
 from clussvc.patching.values.stored_report import (
@@ -31,7 +30,6 @@ def load(patch: PatchRun) -> StoredReport:
 
 def save(patch: PatchRun, report: StoredReport) -> None:
     """Store the report, shortened if necessary."""
-    _adopt_moves(patch, load(patch))
     patch.run.set_result(**fit_report(report, RESULT_BYTES_MAX))
 
 
@@ -105,7 +103,6 @@ def record_moves(patch: PatchRun, sources: Mapping[str, str]) -> list[Move]:
 
 def moved_names(patch: PatchRun) -> set[str] | None:
     """Return all groups that the run has moved, or None if any may have."""
-    _adopt_moves(patch, load(patch))
     return patch.state.moved.names(patch.groups())
 
 
@@ -123,13 +120,3 @@ def _listed_groups(report: StoredReport) -> set[str]:
 
 def _remember_moved(patch: PatchRun, names: set[str]) -> None:
     patch.save(replace(patch.state, moved=patch.state.moved.including(names, patch.groups())))
-
-
-def _adopt_moves(patch: PatchRun, report: StoredReport) -> None:
-    """Add the moves that a coordinator of release 0.4.0 has made to the state. It keeps them only in the report."""
-    if not report.is_from_old_release:
-        return
-    if report.is_nearly_full:
-        patch.save(replace(patch.state, moved=moved_groups.UNKNOWN))
-    else:
-        _remember_moved(patch, _listed_groups(report))

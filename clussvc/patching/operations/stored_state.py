@@ -1,7 +1,7 @@
-"""The state of a run as JSON. An upgrade passes a run between releases, so these are the keys of release 0.4.0.
+"""The state of a run as JSON. An upgrade passes a run between releases, so the previous one must know these keys.
 
 If the names of the groups do not fit, their lists are null, and ``packed`` has a digest of each name and a bitmap for
-each list. Release 0.4.0 cannot handle such a run. It fails on a null, where an empty list would make it skip checks.
+each list.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def decode(stored: Stored, group_names: Callable[[], Iterable[str]]) -> PatchSta
     """Return the state that any release has stored. This consumes ``stored``."""
     if stored.get("packed"):
         _unpack(stored, group_names())
-    # Release 0.4.0 writes an empty text for "no" and "none".
+    # An empty text stands for "no" and "none".
     present = {key: value for key, value in stored.items() if value != ""}
     phase = next(phase for phase, flags in _FLAGS.items() if all(map(present.get, flags)))
     turn = replace(from_json(Turn, present), phase=phase)
@@ -134,11 +134,8 @@ def _unpack(stored: Stored, group_names: Iterable[str]) -> None:
     names = {_digest(name): name for name in ("", *group_names)}  # An obstacle may have no group.
     known = [(position, names[digest]) for position, digest in enumerate(packed["digests"]) if digest in names]
     for key, bitmaps in packed["lists"].items():
-        holder = _holder(stored, key)
-        if holder.get(key) is not None:
-            continue  # Release 0.4.0 has replaced it since.
         pairs = []
         for label, bitmap in bitmaps.items():
             bits = int(bitmap, 16)
             pairs += [(name, label) for position, name in known if bits >> position & 1]
-        holder[key] = _SHAPES[key].from_pairs(pairs)
+        _holder(stored, key)[key] = _SHAPES[key].from_pairs(pairs)

@@ -6,14 +6,12 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.patching.operations import report
-from clussvc.patching.operations.patch_run import PatchRun, is_in_old_service
+from clussvc.patching.operations.patch_run import PatchRun
 from clussvc.patching.values.sentences import joined, listed
 
 
 def require_same_updates(patch: PatchRun) -> None:
     """Raise Failed if nodes that have the same version of a package would end with different ones."""
-    if is_in_old_service():
-        return
     problems = [
         f"{row['node']} and {row['other']} would get different versions of {listed(row['packages'])}."
         for row in patch.run.call(api.patch.differences(list(patch.state.order), True))
@@ -28,8 +26,6 @@ def require_same_updates(patch: PatchRun) -> None:
 
 def note_differences(patch: PatchRun) -> None:
     """Report the packages in which a node of the run differs from any other node that answers."""
-    if is_in_old_service():
-        return
     order = patch.state.order
     sentences: dict[str, list[str]] = {}
     for row in patch.run.call(api.patch.differences(list(order))):

@@ -18,7 +18,7 @@ class Updates:
 
 @dataclass(frozen=True, kw_only=True)
 class InventoryQuestion(HostQuestion):
-    """Asks for the inventory. Release 0.4.0 answers with its facts, which read as an inventory without packages."""
+    """Asks for the inventory."""
 
     pending: bool = False
     inventory: bool = True

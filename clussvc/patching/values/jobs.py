@@ -141,7 +141,7 @@ class JobStatus(JobState):
 
 
 def without_nulls(job: Mapping[str, Any]) -> dict[str, Any]:
-    """Remove the unset fields from the JSON of a job, because release 0.4.0 tests whether a key is present."""
+    """Remove the unset fields from the JSON of a job. A reply with the key ``silent`` counts as no answer."""
     return {key: value for key, value in job.items() if value is not None}
 
 

@@ -10,7 +10,6 @@ from clussvc.model.config import Config
 from clussvc.model.user_input import units
 from clussvc.patching.values.schedule import Schedule, parse_schedule, parse_zone
 
-PATCH_LEVEL: Final = 3
 COMMAND_LENGTH_MAX: Final = 8_000
 TIMEOUT_S_MAX: Final = 7 * 86_400
 REBOOT_POLICIES: Final = ("if-needed", "always", "never")
@@ -118,6 +117,6 @@ def patch_schedule(config: Config) -> Schedule | None:
     """Return the schedule, or None if there is no usable one. Validation reports a bad one."""
     text, zone = map(config.setting, SCHEDULE_SETTINGS)
     try:
-        return parse_schedule(text, zone) if text and config.level >= PATCH_LEVEL else None
+        return parse_schedule(text, zone) if text else None
     except ValueError:
         return None

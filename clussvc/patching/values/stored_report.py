@@ -1,7 +1,6 @@
 """The report of a run, as the operation's result stores it within its size limit.
 
 Lists of packages and moves are shortened first. If that is not enough, the notes are compressed.
-The rows always have the keys that release 0.4.0 reads.
 """
 
 from __future__ import annotations
@@ -19,8 +18,8 @@ ROWS_BYTES_MAX: Final = 10_500
 OUTPUT_BYTES_MAX: Final = 2_000
 GROUPS_BYTES_MAX: Final = 1_500
 PACKED_NOTES_BYTES_MAX: Final = 1_200
-"""The room that release 0.4.0 leaves unused, in case it continues the run."""
 NOTES_PACKED: Final = "For the warnings, run 'cluster patch report' on a node that is newer than 0.4.0."
+"""A placeholder for the compressed notes in the reports that release 0.5.0 stores."""
 NOTES_LOST: Final = (
     "Some of its warnings did not fit into the report. Check whether it needs a reboot, or runs a clustered server "
     "outside the cluster."
@@ -92,13 +91,6 @@ class StoredReport:
     output: str = ""
     remedy: str = ""
     shortened: bool = False
-    is_from_old_release: bool = False
-    """Release 0.4.0 was the last to record a node's progress."""
-
-    @property
-    def is_nearly_full(self) -> bool:
-        """Whether release 0.4.0 may have shortened the rows, which it does without a trace."""
-        return size_of([row_to_json(row) for row in self.nodes]) > ROWS_BYTES_MAX * 2 // 3
 
 
 def read_report(result: str) -> StoredReport:
@@ -114,7 +106,6 @@ def read_report(result: str) -> StoredReport:
         output=stored.get("output", ""),
         remedy=stored.get("remedy", ""),
         shortened=stored.get("shortened", False),
-        is_from_old_release=bool(rows) and stored.get("checksum") != _checksum(rows),
     )
 
 
@@ -153,12 +144,12 @@ def fit_report(report: StoredReport, bytes_max: int) -> dict[str, Any]:
         result["packed_notes"] = _pack_notes(report)
         for row in rows:
             row["notes"] = []
-        rows[0]["notes"] = [NOTES_PACKED]
     _make_room(result, bytes_max)
     return result
 
 
 def _checksum(rows: list[dict[str, Any]]) -> int:
+    """Return the value without which a coordinator of release 0.5.0 distrusts the moves in the run's state."""
     progress = [(row["outcome"], row["rebooted"], row["package_count"], len(row["moves"])) for row in rows]
     return zlib.crc32(json.dumps(progress).encode())
 

@@ -8,7 +8,6 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import codec
-from clussvc.compat.check_timeouts import is_timeout
 from clussvc.groups.config_checks import check_on
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
@@ -37,7 +36,7 @@ def check_on_node(access: ClusterAccess, inspector: TypeInspector, check: Config
 def _is_late(answer: Mapping[str, Any]) -> bool:
     """Return whether the checker or its node ran out of time, as opposed to replying that there can be no check."""
     if "unchecked" in answer:
-        return bool(answer.get("retryable", is_timeout(answer["unchecked"])))
+        return bool(answer.get("retryable"))
     has_replied = "came_ms" in answer
     return not has_replied or bool(answer.get("busy"))
 

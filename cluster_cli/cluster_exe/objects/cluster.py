@@ -161,7 +161,6 @@ CLUSTER = ObjectSpec(
         action("/rename|ren:NEWNAME", "rename"),
         query("/version|ver", "version"),
         action("/upgrade", "upgrade finish"),
-        action("/adoptdefaults", "upgrade defaults"),
         action("/console", "console"),
         query("/sessions", "session list"),
         action("/endsession:ID|NAME", "session end"),

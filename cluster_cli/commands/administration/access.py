@@ -102,7 +102,6 @@ def console_link(session: Session) -> Screen:
 @query("session list")
 def list_sessions(session: Session) -> Screen:
     """Show who is signed in to the web console, on all nodes."""
-    session.require_level_2_release()
     return _sessions(session, "Listing the console sessions:", session.call(api.upkeep.sessions()))
 
 
@@ -110,7 +109,6 @@ def list_sessions(session: Session) -> Screen:
 @argument("which", Word("id|name"))
 def end_session(session: Session, which: str) -> Screen:
     """End a console session, or all sessions and links of a user."""
-    session.require_level_2_release()
     ended = session.call(api.upkeep.end_sessions(which, session.reason))
     screen = _sessions(session, "These console sessions were ended:", ended)
     if not ended["sessions"]:
@@ -121,7 +119,7 @@ def end_session(session: Session, which: str) -> Screen:
 
 def _sessions(session: Session, title: str, answer: Mapping[str, Any]) -> Screen:
     for node in answer["unreachable"]:
-        session.note(f"{node} is unreachable or runs an earlier release; its sessions are not included.")
+        session.note(f"{node} is unreachable; its sessions are not included.")
     rows = (
         (*(one[key] for key in ("id", "who", "role", "node", "address", "method")), render.utc(one["began_ms"]))
         for one in answer["sessions"]
@@ -130,8 +128,8 @@ def _sessions(session: Session, title: str, answer: Mapping[str, Any]) -> Screen
 
 
 def _status(certificate: Mapping[str, object]) -> str:
-    """Return the status of a recorded certificate. Nodes of earlier releases do not report ``expired``."""
-    return "Revoked" if certificate["revoked"] else "Expired" if certificate.get("expired") else "Valid"
+    """Return the status of a recorded certificate."""
+    return "Revoked" if certificate["revoked"] else "Expired" if certificate["expired"] else "Valid"
 
 
 def save_certificate(issued: Mapping[str, Any], given: str | None) -> Path:

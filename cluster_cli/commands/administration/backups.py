@@ -58,7 +58,6 @@ def _refuse_overwriting(path: Path, source: str) -> None:
 
 def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
     """Return the configuration in a backup of this cluster."""
-    from clussvc.admin.document import with_secrets
     from clussvc.admin.restore.restoring import document_of_backup
     from clussvc.setup.backup import read_backup
 
@@ -73,5 +72,4 @@ def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
             f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.",
             "bad-backup",
         )
-    # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
-    return document_of_backup(config) if session.has_impact else with_secrets(config)
+    return document_of_backup(config)

@@ -43,10 +43,8 @@ def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
     """Write the configuration as YAML, without secrets."""
     from cluster_cli.inputs import documents
 
-    if no_defaults:
-        session.require_level_2_release()
     # Programs and the cluster.exe syntax get the stored names of resource types.
-    aliases = session.linux and session.has_impact and not (session.json and file in (None, "", "-"))
+    aliases = session.linux and not (session.json and file in (None, "", "-"))
     document = session.call(api.configuration.export(defaults=not no_defaults, aliases=aliases))
     return _write(file, "The configuration", document, documents.to_yaml(document), session)
 
@@ -117,7 +115,7 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
     session.busy("Probing the nodes...")
     limit_s = session.bounded_limit_s(ADOPTION_WAIT_S)
     # The service goes on after the command has stopped waiting.
-    step_limit_s = max(limit_s, ADOPTION_WAIT_S) if limit_s and session.level >= 3 else limit_s
+    step_limit_s = max(limit_s, ADOPTION_WAIT_S) if limit_s else limit_s
     start = api.configuration.adopt([*groups], step_limit_s)
     planned = commands.operation.plan_of(session, start)
     lines, data = [*planned["notes"]], {**planned["details"]}
@@ -258,7 +256,6 @@ def undo(session: Session, event: str) -> Screen:
     last = event.casefold() == "last"
     if not last and not (event.isdecimal() and len(event) <= 18 and (int(event) or not session.linux)):
         raise UsageError(f"{event!r} is not an event; give a number from 'cluster events list', or 'last'.")
-    session.require_level_2_release("It can only roll back: 'cluster config rollback'.")
     cursor = session.call(api.configuration.last_change(), fresh=True) if last else int(event)
     found = session.call(api.configuration.compare_undo(cursor))
     if found["changed"]:
@@ -348,7 +345,7 @@ def _make_in_steps(session: Session, at_once: Change, start: Start) -> None:
     from clussvc.admin.operations.client import fits_into_log
 
     session.guard_previous_release(at_once)
-    is_too_large = session.level >= 3 and not fits_into_log(start)
+    is_too_large = not fits_into_log(start)
     if is_too_large:
         session.print_warning(
             "Note: The document is too large for an operation, so this command makes the steps itself. If it is "

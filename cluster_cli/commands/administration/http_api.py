@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.token import DEFAULT_VALID_S
-from clussvc.model.security.deploy_role import DEPLOY_ROLE, DEPLOY_TOKEN_LEVEL
+from clussvc.model.security.deploy_role import DEPLOY_ROLE
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import GROUP, TEXT, Amount, Choice
@@ -75,7 +75,6 @@ def create_token(
     """Create a token for the HTTP API, and print it."""
     valid_s = valid_s or DEFAULT_VALID_S
     if groups:
-        session.require_level(DEPLOY_TOKEN_LEVEL)
         request = api.token.create(name, role or DEPLOY_ROLE, valid_s, session.reason, [*groups])
     else:
         request = api.token.create(name, role or "read-only", valid_s, session.reason)

@@ -203,14 +203,10 @@ def _target(session: Session, *, required: bool) -> _Target:
         if required:
             raise
         return _Target(session=session, unchecked="none could be reached")
-    unchecked = "" if "level" in version else "the answering node runs an earlier release"
-    return _Target(session=session, nodes=nodes, level=version.get("level", 0), unchecked=unchecked)
+    return _Target(session=session, nodes=nodes, level=version["level"])
 
 
 def _shares(sources: Sequence[Source], options: Mapping[str, str], target: _Target, creates: bool) -> Plan:
-    if target.level < 2:
-        message = "Importing an smb.conf or NFS exports needs functional level 2; run 'cluster upgrade finish'."
-        raise CommandFailed(Win32.NOT_SUPPORTED, message, "not-supported")
     if "node" in options:
         raise CommandFailed(
             Win32.INVALID_PARAMETER, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument"
@@ -237,9 +233,6 @@ def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Ta
         problem = f"{others[0]} is not an smb.conf, an exports file or a keepalived.conf"
         raise CommandFailed(Win32.INVALID_PARAMETER, f"{problem}; import it with a command of its own.", "bad-argument")
     if not others:
-        if target.level < 2:
-            message = "Importing a keepalived.conf needs functional level 2; run 'cluster upgrade finish'."
-            raise CommandFailed(Win32.NOT_SUPPORTED, message, "not-supported")
         files = [(text, None if name == "-" else Path(name)) for name, text in texts.items()]
         node, subnets = options.get("node"), [*target.subnets()]
         if files[1:]:
@@ -255,15 +248,11 @@ def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Ta
     plan.notes[:0] = converted.notes
     if not plan.groups and not plan.stonith and not plan.untranslated:
         plan.report("resources", "the input defines none; check whether it was cut off")
-    if target.nodes and target.level >= 2:
+    if target.nodes:
         _note_missing_agents(plan, target)
         _waive_validation(plan, target)
         fencing.skip_existing_devices(plan, [each["name"] for each in target.session.call(api.fence.status())])
-    if plan.fence_changes and target.level < 2:
-        fencing.leave_devices_out(
-            plan, "they cannot be disabled below functional level 2; run 'cluster upgrade finish'"
-        )
-    elif refused := target.refusal(plan.fence_changes):
+    if refused := target.refusal(plan.fence_changes):
         fencing.leave_devices_out(plan, _reason(refused))
     return plan
 

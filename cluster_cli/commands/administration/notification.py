@@ -54,7 +54,6 @@ def send_test(session: Session) -> Screen:
     The command shows each result, and fails if one of the channels does.
     """
     session.busy("Sending a test notification...")
-    session.require_level_2_release("Upgrade it first.")
     reply = session.call(api.upkeep.test_notification())
     lines = [f"Test notification from {reply['node']}:"]
     for channel in reply["channels"]:

@@ -178,7 +178,7 @@ def show(session: Session, number: int) -> Screen:
 
 def _details(session: Session, row: OperationRow) -> Screen:
     remaining = [_step_name(step) for step in row["steps"][row["steps_done"] :]]
-    progress_ms = row.get("last_progress_ms")  # Release 0.4.0 lacks it.
+    progress_ms = row["last_progress_ms"]
     facts = [
         ("Operation", f"{row['number']}: {row['description']}"),
         ("Status", row["status"]),

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX
-from clussvc.compat import answers
 from clussvc.model.records import Selection
 from clussvc.model.user_input import units
 from cluster_cli.commands.declaration import flag, option, query, together
@@ -86,8 +85,6 @@ def _read(session: Session, limit: int, after: int | None, only: Mapping[str, An
     if after is not None:
         page = _poll(session, limit, after, Selection(**only))
         cursor = page["cursor"]
-        if page.get("lost") and "missing" not in page:  # Earlier releases do not name the period.
-            session.note(f"Some events after {after} are missing.")
         if len(page["events"]) == limit and session.client.events(cursor, limit=1, only=only)[0]:
             session.note(f"The list ends at the limit of {limit}. Continue with --after={cursor}.")
         elif any(cursor <= period["before"] for period in page.get("missing", ())):
@@ -124,7 +121,9 @@ def _numbered_line(event: Mapping[str, Any]) -> str:
     """Format an event with its number, and the values of common properties with their units."""
     line = render.printable(event["message"]).replace("\n", " ")
     for changed in event.get("changes", ()):
-        line = answers.with_values_shown(line, changed, units.in_difference)
+        name, old, new = changed["name"], changed["old"], changed["new"]
+        shown = f"{name} from {units.in_difference(name, old)} to {units.in_difference(name, new)}"
+        line = line.replace(f"{name} from {old} to {new}", shown, 1)
     level = "ERROR" if event["severity"] == "error" else event["severity"][:4].upper()
     return _LINE.format(event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", level, line)
 

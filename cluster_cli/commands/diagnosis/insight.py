@@ -51,8 +51,6 @@ def explain_object(
     if abouts[1:] or (node and (abouts or at_ms is not None)):
         raise UsageError("Explain one object with one option at a time.")
     requested = "".join(abouts), at_ms or 0, node or ""
-    if name and not any(requested) and not session.has_insight:
-        return explain(session, name)
     data = session.call(api.insight.explain(name, *requested, kind))
     for note in data.get("notes", ()):
         session.note(note)
@@ -145,7 +143,7 @@ def validate_timing(session: Session, seconds: int | None) -> Screen:
     time.sleep(seconds)
     data = session.call(api.cluster.measure_timing())
     gaps = [f"{name}: {gap_ms} ms between two heartbeats" for name, gap_ms in data["gaps_ms"].items()]
-    gaps += [f"{pair}: round trip {ms} ms" for pair, ms in data.get("round_trips_ms", {}).items()]
+    gaps += [f"{pair}: round trip {ms} ms" for pair, ms in data["round_trips_ms"].items()]
     fits = [
         f"{one['profile']}: {'fits' if one['fits'] else 'does not fit'}; {one['because']}" for one in data["profiles"]
     ]
@@ -158,8 +156,7 @@ def validate_timing(session: Session, seconds: int | None) -> Screen:
     else:
         verdict = "No profile tolerates these delays; find out what delays this machine or its network."
     verdicts = [verdict]
-    # Nodes of earlier releases report neither a lease nor the profile auto.
-    if lease_ms := data.get("recommended_lease_ms"):
+    if lease_ms := data["recommended_lease_ms"]:
         verdicts.append(f"A lease of four times the worst delay would be: TimingProfile={lease_ms}ms")
     if data["profile"] == "auto":
         because = f", because {data['lease_because']}" if data["lease_because"] else ""

@@ -194,12 +194,12 @@ def _redaction(session: Session) -> Callable[[str], str]:
     """Return a function that redacts text for the support bundle a second time, after the service's own redaction.
 
     Only an administrator may have the service search a text for the stored secrets, because the result would confirm a
-    guess. Other roles get redaction by pattern. The output of earlier releases depends on this second pass.
+    guess. Other roles get redaction by pattern.
     """
     try:
         session.call(api.insight.without_secrets(""))
     except CommandRefused as refused:
-        if refused.report.code != "access-denied" or session.call(api.cluster.version())["level_max"] < 2:
+        if refused.report.code != "access-denied":
             raise
         return without_secrets
     return lambda text: str(session.call(api.insight.without_secrets(text)))

@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.requests import Query, R
 from cluster_cli.commands.declaration import argument, flag, query
 from cluster_cli.commands.kinds import GROUP
 from cluster_cli.output import overview, terminal
@@ -44,7 +43,7 @@ def _of_cluster(session: Session, *, full: bool) -> Screen:
     size = terminal.size(sys.stdout) if fits_screen else None
     notes = session.client.notes
     notes_of_connection = len(notes)
-    found = health(session, api.insight.health(FULL_LINES_MAX if size is None else 2 * size[1]))
+    found = session.call(api.insight.health(FULL_LINES_MAX if size is None else 2 * size[1]))
     # The answers' notes on lost quorum and maintenance mode repeat problems, and would push the head off the screen.
     del notes[notes_of_connection:]
     return Screen(text="\n".join(overview.overview(found, session.paint, size)), data=found)
@@ -52,16 +51,10 @@ def _of_cluster(session: Session, *, full: bool) -> Screen:
 
 def of_group(session: Session, name: str) -> Screen:
     """Show one group with its resources and problems."""
-    found = health(session, api.group.health(name))
+    found = session.call(api.group.health(name))
     owners = session.call(api.group.owners(name))
     shown: dict[str, Any] = {**found}
     if replicas := found.get("replica_group"):
         shown["replication"] = overview.replication_of(session.call(api.group.health(replicas)))
     lines = overview.group_details(shown, owners, shown.get("at_ms") or time.time_ns() // 1_000_000, session.paint)
     return Screen(text="\n".join(lines), data={**found, "preferred_owners": owners})
-
-
-def health(session: Session, request: Query[R]) -> R:
-    """Query the health. Raises CommandFailed if the node's release does not report it."""
-    session.require_level_2_release("Use 'cluster group list' and 'cluster node list' instead.")
-    return session.client.send(request)

@@ -17,9 +17,9 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.win32 import Win32
+from clussvc.operations.waits import online_dependents
 from cluster_cli.commands.declaration import argument, change, option
 from cluster_cli.commands.kinds import GROUP, SECONDS
-from cluster_cli.commands.services.moving import online_dependents
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
@@ -49,7 +49,7 @@ def stress(session: Session, names: Sequence[str], seconds: int | None) -> Scree
         )
     session.reason = session.reason or "stress test"
     steps = [(each["name"], *step) for each in groups for step in _steps(session, each["name"], each["node"])]
-    dependents = {each["name"]: online_dependents(session, [each["name"]]) for each in groups}
+    dependents = {each["name"]: online_dependents(session.cluster, [each["name"]]) for each in groups}
     took: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
     problem, until_s = "", time.monotonic() + seconds
     for count, (group, step, act) in enumerate(itertools.cycle(steps)):

@@ -6,7 +6,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.messages import Message, Suggestion
-from clussvc.model.resources.cluster_address import ADDRESS_LEVEL, NAME_RESOURCE
+from clussvc.model.resources.cluster_address import NAME_RESOURCE
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import TEXT, Word
@@ -41,7 +41,6 @@ def show(session: Session) -> Screen:
 @option("--name", TEXT, "The host name without a domain; at first the cluster's name.")
 def set_(session: Session, address: str, interface: str | None, name: str | None) -> Screen:
     """Add or change the cluster's address and network name, and wait until they are online."""
-    session.require_level(ADDRESS_LEVEL)
     session.change(api.cluster.set_address(address, interface or "", name or ""))
     outcome = common.wait_for_outcome(session, "resource online", NAME_RESOURCE, session.limit_s(ONLINE_WITHIN_S))
     return common.with_outcome(*outcome, show(session))
@@ -50,6 +49,5 @@ def set_(session: Session, address: str, interface: str | None, name: str | None
 @change("address remove")
 def remove(session: Session) -> Screen:
     """Remove the cluster's address and network name. The nodes still answer at their own."""
-    session.require_level(ADDRESS_LEVEL)
     session.change(api.cluster.remove_address())
     return common.done("The cluster now has no address of its own.")

@@ -40,9 +40,8 @@ def status(session: Session) -> Screen:
             ("Coordinator", data["coordinator"] or "(none known)"),
             ("Timing", describe_timing(data)),
             ("Objects", f"{data['nodes']} nodes, {data['groups']} groups, {data['resources']} resources"),
-            # Nodes of earlier releases do not report this.
-            *([("Certificates", "valid " + _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),
-            *(("Failed link", text) for text in data.get("failed_links", ())),
+            *([("Certificates", "valid " + _until(data["certificate_ends"]))] if data["certificate_ends"] else []),
+            *(("Failed link", text) for text in data["failed_links"]),
         ]
     )
     return Screen(text=render.titled(f"Listing status for cluster '{data['name']}':", lines), data=data)
@@ -68,8 +67,7 @@ def version(session: Session) -> Screen:
 
 
 def _level(data: Any) -> str:
-    # Nodes of earlier releases do not report a level.
-    level, newest = data.get("level", 0), data.get("level_max", 0)
+    level, newest = data["level"], data["level_max"]
     return f"{level}" if level >= newest else f"{level} ('cluster upgrade finish' raises it to {newest})"
 
 
@@ -85,27 +83,15 @@ def upgrade_status(session: Session) -> Screen:
     return Screen(text="\n".join([*rows, "", *(steps if reply["steps"] else over)]), data=reply)
 
 
-@change("upgrade defaults")
-def adopt_defaults(session: Session) -> Screen:
-    """Give the groups from before an upgrade the defaults of new ones. Nothing restarts.
-
-    'cluster upgrade finish' does this too.
-    """
-    session.change(api.cluster.adopt_defaults())
-    return common.done("Groups without a FailoverDelay of their own now wait about as long as a failover would cost.")
-
-
 @change("upgrade finish")
 def finish_upgrade(session: Session) -> Screen:
     """Raise the functional level once all nodes run this release. This cannot be undone."""
     data = session.call(api.cluster.version())
-    if data.get("level", 0) < data.get("level_max", 0):
+    if data["level"] < data["level_max"]:
         session.change(api.cluster.upgrade())
         data = session.call(api.cluster.version())
         return common.done(f"The cluster is now at functional level {data['level']}.")
-    return common.done(
-        f"The cluster is already at functional level {data.get('level', 0)}, the highest of this release."
-    )
+    return common.done(f"The cluster is already at functional level {data['level']}, the highest of this release.")
 
 
 @query("clusters")

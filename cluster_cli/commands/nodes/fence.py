@@ -103,7 +103,6 @@ properties.declare("fence", "fence", DEVICE)
 @argument("agent", Word("agent"), required=False)
 def agents(session: Session, agent: str | None) -> Screen:
     """List the fence agents of the answering node, or the parameters of one."""
-    session.require_level_2_release()
     if agent is None:
         names = session.call(api.fence.agents())
         return Screen(text="\n".join(names) or "No fence agents are installed.", data=names)
@@ -136,9 +135,8 @@ def _devices(
         for one in session.call(api.fence.status(name))
         if node in (None, one["node"]) and agent in (None, one["agent"])
     ]
-    # Earlier releases report neither key.
-    if disabled := [one["name"] for one in devices if not one.get("enabled", True)]:
+    if disabled := [one["name"] for one in devices if not one["enabled"]]:
         session.note(f"Disabled (Enabled=0): {', '.join(disabled)}.")
-    if skipped := [one["name"] for one in devices if one.get("enabled") and not one["usable"]]:
+    if skipped := [one["name"] for one in devices if one["enabled"] and not one["usable"]]:
         session.note(f"Not used, because a device with the same Order is disabled: {', '.join(skipped)}.")
     return devices

@@ -60,14 +60,14 @@ def show(session: Session, node: str) -> Screen:
     (row,) = status(session, node).data
     interfaces = commands.network.interfaces(session, node).data
     groups = session.call(api.group.status(None, node))
-    capacity = session.call(api.node.capacity(node)) if session.has_impact else []
+    capacity = session.call(api.node.capacity(node))
     facts = [
         ("Node", row["name"]),
         ("State", row["state"]),
         ("Down because", row["down_because"] if row["state"] == "Down" else ""),
         ("Addresses", row["addresses"]),
-        ("Site", row.get("site", "")),
-        ("Has a vote", "yes" if row["voter"] else "no" if row.get("weight", 1) else "no (NodeWeight is 0)"),
+        ("Site", row["site"]),
+        ("Has a vote", "yes" if row["voter"] else "no" if row["weight"] else "no (NodeWeight is 0)"),
     ]
     sections = (("netinterface", interfaces), ("capacity", capacity), ("group", groups))
     parts = [tables.of(session, kind, rows) for kind, rows in sections if rows]
@@ -129,7 +129,6 @@ def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
 
     This evicts the old machine, and prints the command with which the new one joins.
     """
-    session.require_level(4)
     name = common.single(session.call(api.node.status(node)))["name"]
     session.change(api.node.replace(name))
     progress, reason = common.wait_for_outcome(session, "node evict", name, session.limit_s(EVICTION_S))
@@ -157,9 +156,9 @@ def drain(session: Session, node: str | None) -> Screen:
     """
     name = name_or_local(session, node)
     session.progress(f"Pausing node '{name}' and moving its groups to other nodes...\n")
-    plan = moving.drain_plan(session, name)
+    plan = session.call(api.node.drain_plan(name))
     # A preview has the same sentences among its warnings.
-    for one in () if session.whatif and session.has_impact else plan["stay"]:
+    for one in () if session.whatif else plan["stay"]:
         session.note(f"Group '{one['group']}' stays: {one['because']}.")
     for sentence in () if session.whatif else plan["unchecked"]:
         session.note(sentence)
@@ -209,9 +208,6 @@ def resume(session: Session, node: str | None) -> Screen:
     """End a pause or drain. The drained groups return."""
     name = name_or_local(session, node)
     session.progress(f"Resuming node '{name}'...\n")
-    if session.level < 3 and session.call(api.node.status(name))[0].get("drained"):
-        # At those levels, a group that is still leaving would not come back.
-        common.wait_for_outcome(session, "node drain", name, session.limit_s(DRAIN_S))
     session.change(api.node.resume(name))
     return common.table(session, "node", name)
 
@@ -226,7 +222,7 @@ def stop(session: Session, node: str | None) -> Screen:
     local = name_or_local(session, None)
     name = node or local
     session.progress(f"Stopping the cluster service on node '{name}'...\n")
-    if session.has_impact and (avoid := moving.drain_plan(session, name)["avoid"]):
+    if avoid := session.call(api.node.drain_plan(name))["avoid"]:
         session.change(api.node.stop_avoiding(name, avoid))
     else:
         session.change(api.node.stop(name))
@@ -408,7 +404,6 @@ properties.declare("node", "node", NODE)
 @_NAME
 def attributes(session: Session, node: str | None) -> Screen:
     """List the attributes that administrators and OCF agents have set."""
-    session.require_level_2_release()
     rows = session.call(api.node.attributes(node))
     lines = render.ATTRIBUTES.lines((row["node"], row["lifetime"], row["name"], row["value"]) for row in rows)
     return Screen(text="\n".join(lines) if rows else "No attributes are set.", data=rows)
@@ -438,7 +433,6 @@ def delete_attribute(session: Session, node: str, name: str, transient: bool) ->
 
 
 def _change_attribute(session: Session, request: Change) -> Screen:
-    session.require_level_2_release()
     session.change(request)
     return attributes(session, request.argument("name"))
 

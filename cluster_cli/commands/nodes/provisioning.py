@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import json
 from collections.abc import Sequence
 
@@ -110,11 +109,7 @@ def add(session: Session, hosts: Sequence[str], port: str | None, profile: str |
 
 def _subnets(session: Session) -> tuple[str, ...]:
     networks = [each for each in session.call(api.network.status()) if each["address"]]
-    # Nodes of earlier releases report only one subnet for each network.
-    return tuple(
-        SUBNET_SEPARATOR.join(each.get("subnets") or [str(ipaddress.ip_network(f"{each['address']}/{each['mask']}"))])
-        for each in networks
-    )
+    return tuple(SUBNET_SEPARATOR.join(each["subnets"]) for each in networks)
 
 
 def _validated(

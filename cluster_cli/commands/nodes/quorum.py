@@ -106,7 +106,7 @@ def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int,
 
 def _await_change(session: Session) -> None:
     """Wait until the new quorum is in effect, so that the next command finds it."""
-    if session.whatif or session.timeout_s == 0 or not session.has_impact:
+    if session.whatif or session.timeout_s == 0:
         return
     notes = [*session.client.notes]
     progress, reason = common.wait_for_outcome(session, "quorum change", (), session.limit_s(CHANGE_S))
@@ -145,7 +145,6 @@ def unset_witness(session: Session) -> Screen:
 def use_witness(session: Session, location: str, credential: str) -> None:
     """Set the witness. The location ``none`` removes it, and an empty one keeps it."""
     if credential:
-        session.require_level(2)
         session.change(api.cluster.set_witness_store(location, credential, session.force))
         return
     try:
@@ -243,8 +242,8 @@ def _witness_state(data: Any) -> str:
 
 
 def _device_access(data: Any) -> list[tuple[str, object]]:
-    """Return whether each node reaches the disk or witness. An earlier release reports only its own witness access."""
-    problems = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
+    """Return whether each node reaches the disk or witness."""
+    problems = data["seen_by"]
     return [
         (f"Seen by {node}", "not checked" if problem is None else problem or "reached")
         for node, problem in problems.items()

@@ -39,7 +39,6 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
     This needs --force. Groups that are online now start again with the cluster.
     """
     _require_all("stop", all_)
-    session.require_level_2_release("Take all groups offline and stop each node instead.")
     limit_s = session.limit_s()
     session.progress("Stopping all groups, then the cluster service on all nodes...")
     session.change(api.cluster.shut_down())

@@ -125,13 +125,12 @@ def delete(session: Session, group: str) -> Screen:
 
     row = common.single(session.call(api.group.status(group)))
     name = row["name"]
-    if session.has_impact:
-        require_no_dependents(session.cluster, name)
+    require_no_dependents(session.cluster, name)
     resources = dependents_first(session.cluster, name)
     in_two_steps = bool(resources and row["instances"])
     changes = [api.resource.delete(resource) for resource in resources]
     changes += [] if in_two_steps else [api.group.delete(name)]
-    replicas = session.call(api.group.health(name))["replica_group"] if session.has_impact else ""
+    replicas = session.call(api.group.health(name))["replica_group"]
     session.progress(f"Deleting resource group '{name}'...")
     if in_two_steps and not session.whatif:
         session.guard_previous_release(api.cluster.change_many(changes))
@@ -278,7 +277,6 @@ def add_dependency(session: Session, group: str, provider: str, local: bool, sof
 
     It starts after the provider, and stops before the provider stops or moves.
     """
-    session.require_level_2_release()
     session.change(api.group.add_dependency(group, provider, local, soft))
     return dependencies(session, group)
 
@@ -288,7 +286,6 @@ def add_dependency(session: Session, group: str, provider: str, local: bool, sof
 @argument("provider", GROUP)
 def remove_dependency(session: Session, group: str, provider: str) -> Screen:
     """Remove a group's dependencies on another group."""
-    session.require_level_2_release()
     session.change(api.group.remove_dependency(group, provider))
     return dependencies(session, group)
 
@@ -297,7 +294,6 @@ def remove_dependency(session: Session, group: str, provider: str) -> Screen:
 @_NAME
 def dependencies(session: Session, group: str) -> Screen:
     """List a group's providers and dependents."""
-    session.require_level_2_release()
     related = session.call(api.group.dependencies(group))
     rows: list[Mapping[str, Any]] = [{**row, "relation": "depends on"} for row in related["providers"]]
     rows += [{**row, "relation": "needed by"} for row in related["dependents"]]

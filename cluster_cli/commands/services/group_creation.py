@@ -59,7 +59,7 @@ def from_template(
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     others = [change.argument("name") for change in resources if change.is_a(api.group.create)]
     try:
-        findings = _findings(session, [name, *others])
+        findings = session.call(api.insight.validate([name, *others]))
     except (ClusterError, CommandRefused):
         advice = "Group '{name}' was created, but not validated or started. Check it with: {check}"
         session.advise(Message(advice, name=name, check=command("validate", name)))
@@ -76,10 +76,6 @@ def from_template(
     return commands.group.start(session, name, all_=False, node=None, on=None)
 
 
-def _findings(session: Session, groups: Sequence[str]) -> Sequence[Mapping[str, Any]]:
-    return session.call(api.insight.validate([*groups])) if session.has_insight else []
-
-
 def _properties(name: str, values: Values) -> list[Change]:
     changes = [api.group.set_properties(name, [*values.common], [])] if values.common else []
     return changes + ([api.group.set_private(name, [*values.private], [])] if values.private else [])
@@ -89,16 +85,13 @@ def _resources(
     session: Session, name: str, template_name: str, given: Mapping[str, str], lists: Sequence[Assigned]
 ) -> list[Change]:
     from cluster_cli import templates
-    from cluster_cli.templates import former, level_1
+    from cluster_cli.templates import former
 
     template, level = templates.find(template_name), session.level
     given = former.with_former_defaults(session, template, name, given)
     changes = template.resources_for(name, given, level=level, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
-    if level < 2:
-        level_1.refuse_subnets(changes)
-        changes = changes if "log" in given else [*map(level_1.without_log_file, changes)]
     return templates.with_mirror(session, changes, given)
 
 

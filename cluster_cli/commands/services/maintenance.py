@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.compat import answers
+from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common
@@ -60,7 +60,7 @@ def hold(session: Session, kind: str, name: str | None, seconds: int) -> Screen:
         session.change(api.resource.set_properties(name or "", [assigned("MaintenanceMode", int(seconds > 0))], []))
         return commands.resource.status(session, name, None)
     session.change(api.upkeep.hold(kind, name or "", seconds))
-    not_held = [*filter(answers.says_not_in_maintenance, session.client.notes)]
+    not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
     session.client.notes.clear()
     # Run any query, because its answer carries the notes on what is in maintenance mode.
     session.call(api.cluster.version())
@@ -83,7 +83,6 @@ def rebalance(session: Session) -> Screen:
     """
     from cluster_cli.commands import preview
 
-    session.require_level_2_release()
     limit_s = session.limit_s(REBALANCE_WAIT_S)
     plan = session.call(api.group.rebalance_plan())
     if not plan["moves"]:
@@ -92,7 +91,7 @@ def rebalance(session: Session) -> Screen:
         session.note(f"{plan['more']} more moves do not fit into one change. Repeat the command afterwards.")
     lines = [f"  {one['group']}: {one['source']} -> {one['target']}, because {one['because']}" for one in plan["moves"]]
     targets = {one["group"]: one["target"] for one in plan["moves"]}
-    dependents = moving.online_dependents(session, [*targets])
+    dependents = waits.online_dependents(session.cluster, [*targets])
     session.progress("Rebalancing...\n")
     session.change(api.group.rebalance(targets))
     if session.whatif:

@@ -10,7 +10,6 @@ from typing import Final
 
 from clussvc import api
 from clussvc.deployment.values import CommandState
-from clussvc.model.user_input.program_hooks import HOOKS_LEVEL
 from clussvc.model.win32 import Win32
 from clussvc.operations.typed_state import from_json
 from cluster_cli import streams
@@ -23,7 +22,6 @@ UNREACHABLE_S: Final = 30.0
 
 def run(session: Session, resource: str, command: Sequence[str], node: str | None) -> Screen:
     """Run the command, and return its exit status with the output that the session has not shown yet."""
-    session.require_level(HOOKS_LEVEL)
     if session.timeout_s == 0:
         raise UsageError("A command runs only while it is waited for. Use a Scheduled Task for work in the background.")
     if streams.has_input():

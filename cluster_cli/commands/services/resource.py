@@ -237,7 +237,6 @@ def stop(session: Session, resource: str, node: str | None) -> Screen:
 @_NAME
 def disable(session: Session, resource: str) -> Screen:
     """Stop a resource and its dependents, and skip them when the group starts."""
-    session.require_level_2_release()
     session.progress(f"Disabling resource '{resource}'...\n")
     session.change(api.resource.disable(resource))
     return common.wait_and_show(session, "resource offline", resource, session.limit_s(WAIT_S))
@@ -247,7 +246,6 @@ def disable(session: Session, resource: str) -> Screen:
 @_NAME
 def enable(session: Session, resource: str) -> Screen:
     """Allow a disabled resource to start again. This does not start it."""
-    session.require_level_2_release()
     session.change(api.resource.enable(resource))
     screen = common.table(session, "resource", resource)
     if not screen.data[0]["persistent"]:

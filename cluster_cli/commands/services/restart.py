@@ -9,7 +9,6 @@ from clussvc.api.support.owners import Owner
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common
-from cluster_cli.commands.services import moving
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
@@ -21,7 +20,6 @@ STEP_S: Final = 300.0
 
 def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
     """Restart the ``group`` or ``resource``, or its instance on a node, and then show its row."""
-    session.require_level_2_release("It cannot restart; stop and start it instead.")
     is_group = kind == "group"
     shown, name = name, common.instance(session, kind, name, node)
     row = common.single(session.call(Owner.of(kind, name).status()))
@@ -29,10 +27,10 @@ def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
     if session.call(api.group.restart_steps(group)):
         limit_s = session.bounded_limit_s(STEP_S)
         start = api.group.rolling_restart if is_group else api.resource.rolling_restart
-        step_s = None if limit_s is None else max(limit_s, STEP_S) if session.level >= 3 else limit_s
+        step_s = None if limit_s is None else max(limit_s, STEP_S)
         return commands.operation.perform(session, start(name, step_s), lambda _: common.table(session, kind, shown))
     session.progress(f"Restarting {kind} '{name}'...\n")
-    dependents = moving.online_dependents(session, [group])
+    dependents = waits.online_dependents(session.cluster, [group])
     session.change(api.group.restart(name) if is_group else api.resource.restart(name))
     outcome = waits.wait_until_restarted(session.cluster, group, row["node"], dependents, session.limit_s(WAIT_S))
     return common.after_start(session, [group], common.with_outcome(*outcome, common.table(session, kind, shown)))

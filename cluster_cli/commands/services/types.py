@@ -104,14 +104,7 @@ properties.declare("type", "resourcetype", TYPE)
 def property_rows(session: Session, name: str | None) -> list[dict[str, Any]]:
     """Return the common properties of one type or of all."""
     return [
-        # Nodes of release 0.1.0 report no type version, and cannot set type properties.
-        {
-            "kind": kind,
-            "read_only": fixed or "version" not in info,
-            "object": info["name"],
-            "name": label,
-            "value": value,
-        }
+        {"kind": kind, "read_only": fixed, "object": info["name"], "name": label, "value": value}
         for info in session.call(api.resource_type.types(name))
         for kind, label, value, fixed in (
             ("S", "Name", info["name"], True),

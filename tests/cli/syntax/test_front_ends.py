@@ -33,6 +33,7 @@ WITHOUT_A_COMMAND = {
     "Mirror.create": "The command builds the same batch with the same code.",
     "Resource.metrics": "It feeds the web console.",
     "Node.samples": "It feeds the charts of the web console.",
+    "Node.stuck": "The drain plan includes its result.",
     "Insight.outages": "It feeds the timeline of the web console.",
     "Insight.incidents": "It feeds the timeline of the web console.",
     "Insight.shutdown_check": "It is part of 'node explain'.",

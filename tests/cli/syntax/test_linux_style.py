@@ -15,7 +15,6 @@ from cluster_cli.commands import SUBJECTS, common
 from cluster_cli.main import main
 from cluster_cli.session import Session
 from cluster_cli.verbs import program
-from tests.cli.earlier_release import earlier_release
 from tests.cli.fake_access import FakeAccess
 
 TOUR = """
@@ -127,7 +126,6 @@ availability show --since 7d
 version
 upgrade status
 upgrade finish
-upgrade defaults
 rename DEMO2
 clusters
 lookup 1069
@@ -478,13 +476,13 @@ def test_a_secret_is_read_from_standard_input_and_never_shown(run):
     assert "hunter2" not in created.output + mistaken.output
 
 
-def test_a_node_of_an_earlier_release_moves_groups_but_reports_no_health(run, monkeypatch):
-    monkeypatch.setattr("clussvc.admin.handlers.cluster.LEVEL_MAX", 1)
-    with earlier_release():
-        moved, status = run('group move "Cluster Group" NODE2'), run("status")
+def test_a_request_that_the_answering_node_lacks_is_not_supported(run, monkeypatch):
+    monkeypatch.setattr("clussvc.admin.handlers.fence.FenceHandler.agents", None)
 
-    assert (0, "NODE2") == (moved.exit_code, moved.stdout.split()[-1])
-    assert (1, True) == (status.exit_code, "earlier release" in status.stderr)
+    result = run("fence agents -o json")
+
+    assert result.exit_code == 1
+    assert "not-supported" in result.output
 
 
 def test_a_short_duration_needs_a_unit_and_events_show_it(run):

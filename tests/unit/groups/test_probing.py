@@ -65,7 +65,6 @@ class Nodes:
         ({"NODE2": replace(MOUNTED, evidence=Evidence.UNKNOWN)}, "", "could not be probed on NODE2"),
         ({"NODE2": replace(MOUNTED, evidence=Evidence.SKIPPED)}, "", ""),
         ({"NODE3": "it is not heard"}, "", "NODE3 was not probed for running services: it is not heard."),
-        ({"NODE3": "it cannot answer (KeyError: 'probe')"}, "", "it runs an older release"),
     ],
 )
 def test_probe_results_refuse_or_warn(answers: dict, refused: str, warned: str) -> None:

@@ -164,7 +164,7 @@ def _documented_members():
     from tests.docs.generate import plugins
 
     docs = Path(clussvc.__file__).parents[1] / "docs"
-    pages = [*docs.glob("plugins/*.md"), *docs.glob("reference/writing-resources.md")]  # Its place until 0.4.0.
+    pages = docs.glob("plugins/*.md")
     code = re.findall(r"(?s)```.*?```|`[^`]+`", "\n".join(page.read_text() for page in pages))
     words = set(re.findall(r"\w+", " ".join(code)))
     listed = {owner: names.split() for owner, names in plugins._PUBLIC_MEMBERS.items()}
@@ -235,7 +235,7 @@ def _reachable(part, schemas):
 # --- Operations ---
 
 EMPTY_TEXT = "empty"
-"""Release 0.4.0 also stores an empty text for "no" and "none". Later releases must read it, but need not write it."""
+"""An empty text may stand for "no" and "none". A later release must read it, but need not write it."""
 
 
 def kind_facts():

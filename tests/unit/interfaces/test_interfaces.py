@@ -1,9 +1,10 @@
-"""Everything that a release offered to plug-ins and HTTP clients, or stored for an operation, still works.
+"""What the previous release offered to plug-ins and HTTP clients, or stored for an operation, still works.
 
-Each directory beside this file has the pins of one release, and never changes. Additions need no pin.
+The directory beside this file has the pins of that release, and never changes. Additions need no pin.
 """
 
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,11 +12,12 @@ import pytest
 
 from clussvc.operations.arguments import pack, unpack
 from tests.operations.test_interruptions import SCENARIOS
-from tests.releases.released import RELEASES
 from tests.unit.interfaces import facts
 from tests.unit.interfaces.facts import breaks, read_pins
 
-FIRST_PINNED_LEVEL = 3
+PINS = Path(__file__).with_name("0.5.0")
+WITHDRAWN = re.compile("adopt_defaults|AdoptDefaults")
+"""The names whose removal the changelog announces."""
 FACTS = {
     "log": facts.log_facts,
     "plugin": facts.plugin_facts,
@@ -24,28 +26,25 @@ FACTS = {
 }
 
 
-@pytest.fixture(params=[release.version for release in RELEASES if release.level >= FIRST_PINNED_LEVEL])
-def pins(request):
-    return Path(__file__).with_name(request.param)
-
-
 @pytest.mark.parametrize("interface", FACTS)
-def test_a_released_interface_only_grows(pins, interface):
-    broken = list(breaks(read_pins(pins / f"{interface}.txt"), FACTS[interface]()))
+def test_a_released_interface_only_grows(interface):
+    pinned = read_pins(PINS / f"{interface}.txt")
 
-    assert not broken, "\n".join([f"Release {pins.name} offers this. Keep it beside what you add.", *broken])
+    broken = [sentence for sentence in breaks(pinned, FACTS[interface]()) if not WITHDRAWN.search(sentence)]
+
+    assert not broken, "\n".join([f"Release {PINS.name} offers this. Keep it beside what you add.", *broken])
 
 
 @pytest.mark.suite("compatibility")
-def test_operations_keep_their_records_and_continue_from_released_ones(pins):
+def test_operations_keep_their_records_and_continue_from_released_ones():
     """The release may have run all earlier steps, so each step gets only the keys that the release stores."""
-    pinned = read_pins(pins / "operation-records.txt")
+    pinned = read_pins(PINS / "operation-records.txt")
     scenarios = [scenario for scenario in SCENARIOS if facts.name_of(scenario) in pinned["scenarios"]]
 
     today = facts.record_facts(scenarios, between_steps=lambda record: as_released(record, pinned))
 
     broken = list(breaks({path: kinds - {facts.EMPTY_TEXT} for path, kinds in pinned.items()}, today))
-    assert not broken, "\n".join([f"Nodes of release {pins.name} write and read these keys.", *broken])
+    assert not broken, "\n".join([f"Nodes of release {PINS.name} write and read these keys.", *broken])
 
 
 def as_released(record, pinned):

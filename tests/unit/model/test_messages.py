@@ -14,7 +14,6 @@ import pytest
 
 from clussvc import codec
 from clussvc.admin.redaction import redact_report
-from clussvc.compat.answers import released_fields
 from clussvc.global_update.refusals import property_changed
 from clussvc.model import reports
 from clussvc.model.messages import Flag, Message, Suggestion, Syntax, encodable, render, without_outcome
@@ -98,22 +97,6 @@ def test_fields_that_are_no_secret_stay():
     report = property_changed("group 'SQL'", "Password", "'hunter1'", "'hunter2'")
 
     assert redact_report(report.to_plain(), Redactor().redact)["fields"]["name"] == "Password"
-
-
-@pytest.mark.parametrize(
-    ("message", "fields"),
-    [
-        (
-            "Change 2 (Group.delete A) would be refused, so none was made: No.",
-            {"position": 2, "change": "Group.delete", "refusal": "No."},
-        ),
-        ("No. This is change 2 of 3; none of them was made.", {"position": 2, "changes": 3, "refusal": "No."}),
-        ("move: got an unexpected keyword argument 'reason'.", {"unexpected_arguments": ["reason"]}),
-        ("There is no group 'A'.", {}),
-    ],
-)
-def test_fields_are_recovered_from_released_nodes(message, fields):
-    assert released_fields(message) == fields
 
 
 def test_every_encoder_accepts_messages():

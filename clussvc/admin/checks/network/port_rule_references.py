@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from clussvc.admin.handlers.base import Refused, raise_if_refused
-from clussvc.global_update.apply.cluster import rename
+from clussvc.admin.handlers.base import Refused
 from clussvc.global_update.updates import Batch, Rename, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import ResourceId
@@ -28,9 +27,7 @@ def rename_update(config: Config, resource: Resource, name: str) -> Update:
     ]
     if not rewrites:
         return update
-    # At functional level 0 the parts of a batch are applied one by one, so a refused name must be caught here.
-    raise_if_refused(rename(config, update))
-    return Batch(updates=(update, *rewrites), whole=config.level >= 1)
+    return Batch(updates=(update, *rewrites), whole=True)
 
 
 def refuse_if_followed(config: Config, resource: Resource, also_deleted: Container[ResourceId] = ()) -> None:

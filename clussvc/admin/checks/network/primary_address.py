@@ -23,7 +23,7 @@ def with_primary_address(access: ClusterAccess, update: SetResourceProperties, n
     address = config.resources[update.resource]
     old = parse_address(str(address.private.get("Address", "")))
     new = parse_address(str(update.private.get("Address", "")))
-    if old is None or new is None or old == new or config.level < 1:
+    if old is None or new is None or old == new:
         return update
     rewrites = []
     for replica in promoted_by_group(config, address):

@@ -10,7 +10,7 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.traits import Capability
 from clussvc.resource_manager.addresses import address_of, needs_subnet, subnet_around
-from clussvc.resource_manager.alternatives import LEVEL, dispensable, not_allowed_on
+from clussvc.resource_manager.alternatives import dispensable, not_allowed_on
 from clussvc.resource_manager.dependency import is_optional
 from clussvc.resource_manager.hooks.views import ClusterView, ResourceView
 from clussvc.resource_manager.known_types import has_capability
@@ -18,8 +18,6 @@ from clussvc.resource_manager.known_types import has_capability
 
 def subnet_cautions(before: Config, after: Config) -> Iterator[Caution]:
     """Warn if changed dependencies make a multi-subnet group need an address that some of its nodes cannot have."""
-    if after.level < LEVEL:
-        return
     choosing = (each for config in (before, after) for each in config.resources.values() if each.alternatives)
     for group in dict.fromkeys(each.group for each in choosing if each.instance_of is None):
         if group not in before.groups or group not in after.groups:
@@ -41,7 +39,7 @@ def subnet_cautions(before: Config, after: Config) -> Iterator[Caution]:
 def dependency_remedies(config: Config) -> dict[str, str]:
     """Return a remedy for each alternative address, by name, that another resource requires without "or"."""
     found = {}
-    for group in {each.group for each in config.resources.values() if each.alternatives and config.level >= LEVEL}:
+    for group in {each.group for each in config.resources.values() if each.alternatives}:
         members = list(config.resources_of(group))
         for address in _alternative_addresses(config, members):
             strict = [one.name for one in members if address.id in one.depends_on and not is_optional(one, address.id)]

@@ -14,7 +14,7 @@ def with_implied_starts(config: Config, resource: Resource, online: Update) -> U
     """Return the update ``online`` together with the starts of the disks that the resource waits for."""
     needed = providers_closure(graph_of(members_with_implied(config, resource.group)), [resource.id])
     disks = [implied.disk for key in needed for implied in implied_dependencies(config, config.resources[key])]
-    return _together(config, online, [OnlineResource(resource=disk) for disk in dict.fromkeys(disks)])
+    return _together(online, [OnlineResource(resource=disk) for disk in dict.fromkeys(disks)])
 
 
 def with_implied_stops(config: Config, resource: Resource) -> Update:
@@ -27,11 +27,11 @@ def with_implied_stops(config: Config, resource: Resource) -> Update:
         # Stopping a disk that is already offline must not stop what runs without it.
         if any(disk in stopping and config.resources[disk].persistent_state for disk in disks):
             stops.append(OfflineResource(resource=member.id))
-    return _together(config, OfflineResource(resource=resource.id), stops)
+    return _together(OfflineResource(resource=resource.id), stops)
 
 
-def _together(config: Config, update: Update, others: Sequence[Update]) -> Update:
+def _together(update: Update, others: Sequence[Update]) -> Update:
     if not others:
         return update
     first = update.updates if isinstance(update, Batch) else (update,)
-    return Batch(updates=(*first, *others), whole=config.level >= 1)
+    return Batch(updates=(*first, *others), whole=True)

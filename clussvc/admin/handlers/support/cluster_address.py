@@ -46,11 +46,7 @@ def setting(config: Config, address: own.Interface, interface: str, name: str) -
 def renaming(config: Config, new_name: str) -> Iterator[Change]:
     """Yield the changes with which the network name follows the cluster's, unless it was chosen separately."""
     named = own.name_resource(config)
-    if (
-        named is not None
-        and config.level >= own.ADDRESS_LEVEL
-        and named.private.get("Name") == own.host_name_of(config.name)
-    ):
+    if named is not None and named.private.get("Name") == own.host_name_of(config.name):
         yield from _update(config, named, {"Name": own.host_name_of(new_name)})
 
 

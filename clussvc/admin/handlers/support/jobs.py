@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from clussvc.admin.handlers.base import Handler, Refused
 from clussvc.admin.handlers.package import ask_job, json_object
 from clussvc.api.requests import Plain
@@ -23,12 +21,9 @@ from clussvc.replication.rules.risks import job_risks
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.manifests import Manifest
 
-JOBS_LEVEL: Final = 3
-
 
 def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str, name: str, arguments: str) -> Plain:
     """Answer ``Resource.start_job``."""
-    handler.require_level(JOBS_LEVEL)
     given = json_object(arguments)
     if handler.config.resource_named(resource_name) is None and find_type(handler.config, resource_name) is None:
         handler.catch_up()  # It may have just been created through another node.

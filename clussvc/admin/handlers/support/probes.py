@@ -11,7 +11,6 @@ from clussvc.admin.checks.network.subnets import dependency_remedies
 from clussvc.admin.checks.probes import NodeWarnings, pacemaker_nodes, probe_resources
 from clussvc.admin.checks.targets import with_answers
 from clussvc.admin.claims import declared_claims
-from clussvc.compat.answers import lacks_topic
 from clussvc.diagnostics.snapshot import Answers, Probes
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.model.config import Config, Resource
@@ -56,7 +55,7 @@ def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId
 
 def probe_cluster(access: ClusterAccess, config: Config, *, with_devices: bool) -> Probes:
     """Query the nodes about all groups and their machines. ``with_devices`` also tests disks, fencing and witness."""
-    probes, stored = probe_groups(access, config, []), quorum_checks.config_with_access(access)
+    probes, stored = probe_groups(access, config, []), access.config()
     quorum_access, witness_trials = quorum_checks.probe_device(access, may_write=with_devices)
     return replace(
         probes,
@@ -81,17 +80,14 @@ def with_hosts(access: ClusterAccess, probes: Probes, *, with_paths: bool) -> Pr
 
 
 def with_firewalls(access: ClusterAccess, config: Config, probes: Probes) -> Probes:
-    """Add the one host check that concerns the probed groups. Nodes of earlier releases do not know the query."""
+    """Add the one host check that concerns the probed groups."""
     answers = access.inquire({"topic": "firewall", "groups": with_replica_groups(config, probes.groups)})
     # The query "ready" reports unreachable nodes.
     return replace(probes, hosts={name: answer for name, answer in answers.items() if "silent" not in answer})
 
 
 def host_statuses(access: ClusterAccess, resource: Resource, properties: NlbProperties | None) -> Answers:
-    """Query a farm's host on this node and on the others that are up. The status is empty if a host gives none.
-
-    Nodes of release 0.2.0 do not know the query. They are left out, because that is no fault of their hosts.
-    """
+    """Query a farm's host on this node and on the others that are up. The status is empty if a host gives none."""
     config, question = access.config(), {"ask": "status"}
     here = config.node_name(access.node_id())
     try:
@@ -103,6 +99,5 @@ def host_statuses(access: ClusterAccess, resource: Resource, properties: NlbProp
     if others := [name for name in up if properties is not None and properties.host(name)]:
         answers = access.inquire({"topic": "nlb", "resource": resource.id, "question": question}, others)
         for name, answer in answers.items():
-            if not lacks_topic(answer.get("silent", ""), "nlb"):
-                statuses[name] = answer.get("status", {})
+            statuses[name] = answer.get("status", {})
     return statuses

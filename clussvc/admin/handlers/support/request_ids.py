@@ -1,8 +1,7 @@
 """Request ids (idempotency keys): binds each id to the change that it was first used for.
 
-From functional level 2 on, the id in the Raft log is the client's id followed by a digest of the method and its
-arguments. So every node can distinguish a retry, which gets the first outcome, from a different change, which is
-refused. Below that level the id is stored unchanged, because a retry may reach an older node.
+The id in the Raft log is the client's id followed by a digest of the method and its arguments. So every node can
+distinguish a retry, which gets the first outcome, from a different change, which is refused.
 
 This deduplication makes changes idempotent: a client retry takes effect exactly once.
 """
@@ -64,7 +63,7 @@ def find_request(config: Config, request: RequestId) -> RequestId | None:
 
 def bind_request(config: Config, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId | Report:
     """Return the id for the Raft log, or a refusal if the client's id was used for another change."""
-    if config.level < 2 or request in config.recent:
+    if request in config.recent:
         return request
     digest = json_steps.digest([request, method, to_plain(dict(arguments))])
     bound = RequestId(f"{request}{_SEPARATOR}{digest[:12]}")

@@ -16,7 +16,6 @@ import msgspec
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.support.arguments import LAST_LINES_MAX
-from clussvc.compat.answers import lacks_topic
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import INSTANCE_SIGN, Node, Resource
@@ -116,8 +115,6 @@ def _entries(node: Node, page: Payload) -> Iterator[tuple[Node, str, LogEntry]]:
 
 
 def _problem(reply: Payload) -> str:
-    if lacks_topic(reply.get("silent", ""), RESOURCE_LOG_TOPIC):
-        return "it runs an earlier release, which keeps no logs of resources"
     return str(reply.get("silent") or reply.get("problem", ""))
 
 

@@ -4,7 +4,7 @@ import { forgetSession, session, sessionStarted } from "./session.js";
 
 const ROLES = ["read-only", "operator", "administrator"];
 const TIMEOUT_MS = 90_000;
-const CHANGE_TIMEOUT_MS = 1_800_000; // Below functional level 3, the console itself runs an operation's steps.
+const CHANGE_TIMEOUT_MS = 1_800_000; // The console itself applies a document that is too large for an operation.
 const OPERATION_POLL_MS = 1_000;
 
 export const may = (role) => ROLES.indexOf(session()?.role) >= ROLES.indexOf(role);

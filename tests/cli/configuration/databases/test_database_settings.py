@@ -119,7 +119,6 @@ def test_a_check_that_times_out_refuses_the_change(run, access, stored, method):
     ("answer", "is_late"),
     [
         ({"came_ms": 1, "unchecked": "slow", "retryable": True}, True),
-        ({"came_ms": 1, "unchecked": "initdb did not finish in time"}, True),
         ({"came_ms": 1, "silent": "it is busy", "busy": True}, True),
         ({"silent": "it is unreachable"}, True),
         ({"came_ms": 1, "unchecked": "initdb cannot be run", "retryable": False}, False),

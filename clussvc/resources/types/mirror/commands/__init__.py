@@ -47,7 +47,6 @@ def list_(session: Session) -> Screen:
 @_GROUP
 def show(session: Session, group: str | None) -> Screen:
     """Show both disks of a mirror, and the progress of a resynchronisation or verification."""
-    session.require_level_2_release()
     return _wait(session, group, _is_in_sync)
 
 
@@ -63,7 +62,6 @@ def wait(session: Session, group: str, timeout_s: int | None) -> Screen:
 
 
 def _one(session: Session, name: str) -> Mirror:
-    session.require_level_2_release()
     found = session.call(requests.status(name))
     if len(found) > 1:
         names = ", ".join(each["name"] for each in found)

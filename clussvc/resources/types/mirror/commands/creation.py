@@ -15,7 +15,6 @@ from cluster_cli.session import Session, UsageError
 
 def request_of(session: Session, disks: str, *, network: str, file_system: str, mirror_id: str = "") -> MirrorRequest:
     """Return the request for DEVICE, or for NODE=DEVICE,NODE=DEVICE."""
-    session.require_level_2_release()
     nodes = [row["name"] for row in session.call(api.node.status())]
     return MirrorRequest(
         disks=_disks_by_node(disks, nodes),

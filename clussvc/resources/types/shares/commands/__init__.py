@@ -31,7 +31,6 @@ _LOGIN: Final = together(
 
 
 def _one(session: Session, name: str, *, previews: bool = True) -> Server:
-    session.require_level_2_release()
     server = find_server(session.cluster, name)
     if session.whatif and not previews:
         raise UsageError("This command changes no configuration, so it cannot be previewed.")
@@ -47,7 +46,6 @@ def _table(rows: Sequence[Sequence[str]]) -> str:
 @flag("--all", "List all, which is the default.", IGNORED)
 def list_(session: Session) -> Screen:
     """List the file servers and their domains."""
-    session.require_level_2_release()
     found = session.call(requests.describe())
     data = [
         {

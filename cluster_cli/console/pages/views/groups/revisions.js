@@ -51,10 +51,7 @@ function rollbackButton(group, { revision, current, outcome }) {
 
 // A group that was never deployed has none.
 export async function loadRevisions(group) {
-  const revisions = await query("Deployment", "history", group).catch((error) => {
-    if (error.code === "level-too-low") return [];
-    throw error;
-  });
+  const revisions = await query("Deployment", "history", group);
   return revisions.some((revision) => revision.operation) ? revisions : [];
 }
 
