@@ -81,7 +81,7 @@ class PatchStatus(TypedDict):
 class PatchHost(TypedDict, total=False):
     """What a node reports about its machine. ``unmanaged`` is why it refuses updates and reboots, and ``pending``
     has the updates in its package lists, which are not refreshed for this. ``enabled_units`` start clustered servers at
-    boot.
+    boot. With ``upgrade_unfinished``, the cluster is below the newest functional level of the node's release.
     """
 
     silent: str
@@ -91,6 +91,7 @@ class PatchHost(TypedDict, total=False):
     pending: list[str] | None
     reboot_reason: str
     enabled_units: list[str]
+    upgrade_unfinished: bool
 
 
 class PlannedNode(TypedDict):

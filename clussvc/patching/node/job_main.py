@@ -26,6 +26,7 @@ from clussvc.patching.node import host, packages
 from clussvc.patching.node.managers import zypper
 from clussvc.patching.node.managers.base import PackageManager
 from clussvc.patching.node.saved_updates import load_updates, save_updates
+from clussvc.patching.rules.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 from clussvc.patching.values.inventory import Updates
 from clussvc.patching.values.jobs import Action, JobPhase, JobRequest, JobState, without_nulls
 from clussvc.patching.values.sentences import listed
@@ -84,6 +85,7 @@ class Job:
         self._execute(manager.refresh(), f"{manager.name} could not refresh its package lists, and")
         self._await_lock()
         updates = manager.updates()
+        self._require_finished_upgrade(manager)
         count = 1 if updates is None else len(updates.versions)
         if count:
             self._await_lock()
@@ -103,6 +105,7 @@ class Job:
                 self._install(("/bin/sh", "-c", self._request.command), "the command")
             else:
                 self._require_checked_versions(manager)
+                self._require_finished_upgrade(manager)  # The pre-update hook may have released a held package.
                 self._install(manager.upgrade(), manager.name)
                 self._record_kept_back(manager.updates())
         finally:
@@ -114,6 +117,10 @@ class Job:
         started = sorted(host.running_units() - units) if units else []
         reason = self._reboot_reason() or self._state.reboot_reason
         self._save(replace(self._state, started_units=tuple(started[:10]), reboot_reason=reason))
+
+    def _require_finished_upgrade(self, manager: PackageManager) -> None:
+        if self._request.upgrade_unfinished and upgrades_clussvc(manager.pending()):
+            raise JobFailed(UNFINISHED_UPGRADE)
 
     def _require_checked_versions(self, manager: PackageManager) -> None:
         """Refuse versions that the other nodes do not get. A timer may have refreshed the lists since the check."""

@@ -21,6 +21,7 @@ from clussvc import masking
 from clussvc.linux.files import replace_file
 from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
+from clussvc.model.config import Config
 from clussvc.model.operations import Operation
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.text import sanitize
@@ -29,6 +30,7 @@ from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
 from clussvc.patching.node.earlier_jobs import EarlierJobs, record_command
 from clussvc.patching.node.saved_updates import load_updates
+from clussvc.patching.rules.upgrades import is_upgrade_unfinished
 from clussvc.patching.values.inventory import Inventory
 from clussvc.patching.values.jobs import (
     Action,
@@ -65,7 +67,7 @@ def answer_patch(access: ClusterAccess, directory: Path, question: Payload) -> P
     if "inventory" in question:
         return to_json(_inventory(access, directory))
     if "action" not in question:
-        return to_json(_facts(from_json(HostQuestion, question), access.config().name))
+        return to_json(_facts(from_json(HostQuestion, question), access.config()))
     try:
         job = from_json(JobQuestion, question)
     except ValueError:
@@ -121,11 +123,11 @@ def _inventory(access: ClusterAccess, directory: Path) -> Inventory:
     return Inventory(platform=packages.platform_name(), installed=manager.versions(), updates=updates)
 
 
-def _facts(question: HostQuestion, cluster: str) -> HostFacts:
+def _facts(question: HostQuestion, config: Config) -> HostFacts:
     unit = host.service_unit()
     if not unit:
         return HostFacts(unmanaged=_UNMANAGED)
-    manager = packages.find_manager(cluster)
+    manager = packages.find_manager(config.name)
     pending = manager.pending(PENDING_TIMEOUT_S) if manager and question.pending else None
     return HostFacts(
         manager=manager.name if manager else "",
@@ -133,6 +135,7 @@ def _facts(question: HostQuestion, cluster: str) -> HostFacts:
         pending=None if pending is None else sorted(pending),
         reboot_reason=packages.reboot_reason(manager, _booted_s()) if question.details else "",
         enabled_units=tuple(filter(host.starts_at_boot, question.units)),
+        upgrade_unfinished=is_upgrade_unfinished(config),
     )
 
 
@@ -222,6 +225,7 @@ def _request(access: ClusterAccess, run: Operation, path: Path, settings: PatchS
         service=_own_process(),
         service_unit=service_unit,
         unit=unit_name(run.number, action) if service_unit else "",
+        upgrade_unfinished=is_upgrade_unfinished(config),
     )
 
 

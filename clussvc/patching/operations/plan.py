@@ -16,6 +16,7 @@ from clussvc.operations.kind import Plan, Planner
 from clussvc.operations.typed_state import from_json
 from clussvc.patching.operations import steps, stored_state
 from clussvc.patching.operations.state import Limits, PatchState, RebootPolicy, obstacle_key
+from clussvc.patching.rules.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 from clussvc.patching.values.jobs import HostFacts
 from clussvc.patching.values.sentences import joined, listed
 from clussvc.patching.values.stored_report import OpenTurn
@@ -108,6 +109,8 @@ def _require_able(row: PlannedNode, limits: Limits, if_down: str) -> None:
             f"{node} has none of apt, dnf and zypper. Give the update command with --command.",
             "not-supported",
         )
+    if host.upgrade_unfinished and upgrades_clussvc(host.pending):
+        raise Failed(Win32.INVALID_STATE, f"{node} cannot be patched: {UNFINISHED_UPGRADE}.", "upgrade-incomplete")
 
 
 def _risks(rows: Sequence[PlannedNode]) -> list[Risk]:

@@ -74,6 +74,7 @@ class HostFacts:
     pending: list[str] | None = None
     reboot_reason: str = ""
     enabled_units: tuple[str, ...] = ()
+    upgrade_unfinished: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -99,6 +100,8 @@ class JobRequest:
     """The process id and the start time of the service."""
     service_unit: str = ""
     unit: str = ""
+    upgrade_unfinished: bool = False
+    """The job must not upgrade clussvc."""
 
 
 @dataclass(frozen=True, kw_only=True)
