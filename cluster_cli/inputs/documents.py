@@ -55,7 +55,7 @@ _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 class _Decoder(yaml.reader.Reader):
     """PyYAML's decoding. A NUL is the sign of another encoding; the parser reports other control characters."""
 
-    NON_PRINTABLE = re.compile("\0")
+    NON_PRINTABLE = re.compile("\0")  # type: ignore[misc]
 
 
 class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
@@ -115,7 +115,7 @@ def decode_yaml(data: bytes, name: str) -> str:
     Raises CommandFailed.
     """
     try:
-        text = _Decoder(data).prefix(len(data) + 1)
+        text: str = _Decoder(data).prefix(len(data) + 1)
     except yaml.reader.ReaderError as problem:
         line = data.count(b"\n", 0, problem.position) + 1
         raise CommandFailed(Win32.INVALID_DATA, f"{NotUtf8(name, line)}.", "bad-document") from None

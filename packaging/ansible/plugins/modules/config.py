@@ -48,6 +48,9 @@ class UnloggedModule(ClusterModule):
     def log(self, msg, log_args=None):
         pass
 
+    def _log_invocation(self):
+        """Skip the formatting too, which fails for a document that is not UTF-8."""
+
     def exit_json(self, **result):
         super().exit_json(invocation={"module_args": "not shown"}, **result)
 
