@@ -38,7 +38,7 @@ class StoredCluster(Machine):
         self.case = case
 
     def command(self, node: int, *words: str) -> str:
-        """Run ``cluster`` in this process, and return its output. Its files are those outside the machine."""
+        """Run a command in the cluster.exe syntax, and return its output. Its paths are those outside the machine."""
         done = run_cli(self.socket(node), words)
         assert done.returncode == 0, f"cluster {' '.join(words)}: {done.stdout}{done.stderr}"
         return done.stdout

@@ -52,7 +52,7 @@ def config_differences(case: Case, config: Config) -> list[str]:
         for section in ("nodes", "groups", "resources", "fence_devices", "tokens", "checkpoints")
         for key in actual[section].keys() - expected.get(section, {}).keys()
     ]
-    return [*_differences("", expected, actual), *added]
+    return [*differences("", expected, actual), *added]
 
 
 def missing_events(expected: Sequence[Event], history: Sequence[HistoryEntry]) -> list[Event]:
@@ -61,7 +61,7 @@ def missing_events(expected: Sequence[Event], history: Sequence[HistoryEntry]) -
     return [
         (cursor, at_ms, record)
         for cursor, at_ms, record in expected
-        if cursor not in found or found[cursor][0] != at_ms or any(_differences("", record, found[cursor][1]))
+        if cursor not in found or found[cursor][0] != at_ms or any(differences("", record, found[cursor][1]))
     ]
 
 
@@ -115,14 +115,14 @@ def _forget_deployed_values(config: dict[str, Any]) -> None:
             values.pop(field, None)
 
 
-def _differences(path: str, expected: Any, actual: Any) -> Iterator[str]:
+def differences(path: str, expected: Any, actual: Any) -> Iterator[str]:
     """Compare plain values. A mapping may have further keys, as later releases add fields, except for properties."""
     if isinstance(expected, dict) and isinstance(actual, dict) and not path.endswith("/private"):
         for key, value in expected.items():
             label = value.get("name", key) if isinstance(value, dict) else key
-            yield from _differences(f"{path}/{label}", value, actual.get(key, "(missing)"))
+            yield from differences(f"{path}/{label}", value, actual.get(key, "(missing)"))
     elif isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
         for position, pair in enumerate(zip(expected, actual, strict=True)):
-            yield from _differences(f"{path}/{position}", *pair)
+            yield from differences(f"{path}/{position}", *pair)
     elif expected != actual:
         yield f"{path}: {expected!r} became {actual!r}"

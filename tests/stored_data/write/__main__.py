@@ -20,6 +20,9 @@ from tests.stored_data.write import contents
 from tests.stored_data.write.old_cluster import OldCluster
 from tests.stored_data.write.releases import RELEASES, Release
 
+CONTINUED = {"0.5.0": ((0, "raft"), (0, "disk"), (1, "raft"), (2, "disk"), (3, "raft"))}
+"""The levels and runs of earlier releases whose clusters a release takes over."""
+
 
 def raft(cluster: OldCluster) -> None:
     """Three nodes with a Raft log."""
@@ -162,6 +165,13 @@ def _backups(cluster: OldCluster) -> None:
         cluster.run(f"/backup:{ROOT}/{cases.ENCRYPTED_BACKUP}", f"/passphrasefile:{ROOT}/scratch/passphrase")
 
 
+def pack(frozen: Path, moments: list[str], archive: Path) -> None:
+    """Pack the cases of a run. They differ little, so the compressor's dictionary must reach back over a whole one."""
+    options = ("--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner")
+    compressor = "--use-compress-program=xz --lzma2=preset=6,dict=32MiB"
+    subprocess.run(["tar", "-c", *options, compressor, "-f", archive, "-C", frozen, *moments], check=True)
+
+
 def write(release: Release, name: str, run: Callable[[OldCluster], None], origin: str = "") -> None:
     """Write the archive of one run, which begins with nothing or with the stored case ``origin``."""
     scratch = Path(tempfile.mkdtemp(prefix="stored-"))
@@ -175,9 +185,7 @@ def write(release: Release, name: str, run: Callable[[OldCluster], None], origin
         run(cluster)
     target = cases.STORED / release.version
     target.mkdir(exist_ok=True)
-    options = ("--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--use-compress-program=xz -6")
-    archive = target / f"{name}.tar.xz"
-    subprocess.run(["tar", "-c", *options, "-f", archive, "-C", frozen, *cluster.expectations], check=True)
+    pack(frozen, list(cluster.expectations), target / f"{name}.tar.xz")
     (target / f"{name}.json.xz").write_bytes(lzma.compress(json.dumps(cluster.expectations).encode()))
     shutil.rmtree(scratch)
 
@@ -189,11 +197,8 @@ def main() -> None:
     options = parser.parse_args()
     (release,) = (each for each in RELEASES if each.version == options.version)
     runs = {run.__name__: partial(write, run=run) for run in (raft, disk, local)}
-    # Only 0.5.0 runs at all earlier levels.
-    for earlier in RELEASES[: release.level] if release.version == "0.5.0" else ():
-        for kind in ("raft", "disk"):
-            origin = f"{earlier.version}/{kind}-clean"
-            runs[f"level{earlier.level}-{kind}"] = partial(write, run=continued, origin=origin)
+    for level, kind in CONTINUED.get(release.version, ()):
+        runs[f"level{level}-{kind}"] = partial(write, run=continued, origin=f"{RELEASES[level].version}/{kind}-clean")
     for name in options.runs or runs:
         runs[name](release, name)
 

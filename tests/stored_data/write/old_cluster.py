@@ -24,19 +24,10 @@ IN_RELEASE = Path(__file__).with_name("in_release.py")
 ALREADY_DONE, OUTCOME_UNKNOWN, NO_QUORUM = 146, 180, 186
 """Exit codes of ``cluster``."""
 NOT_STORED = (
-    "*.out",
-    "*.log",
-    "*.log.*",
-    "*.sock",
-    "*.db-shm",
-    "__pycache__",
-    "scratch",
-    "groups",
-    "lock-identity",
-    "check-*",
-    "clussvc.reserve",
+    *("*.out", "*.log", "*.log.*", "*.sock", "check-*", "scratch", "__pycache__"),
+    *("*.db-shm", "clussvc.reserve", "sources-*", "groups", "lock-identity"),
 )
-"""Logs, sockets, and the files that name the control groups and the boot of this machine."""
+"""Logs and sockets; large files that a service creates again; the names of this machine's control groups and boot."""
 
 
 class OldCluster:
