@@ -1,4 +1,4 @@
-"""Stored data: the current release opens the data of each earlier release, and the previous one opens ours."""
+"""Stored data: the previous release opens what this one has written at its level. See also tests/stored_data."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ import pytest
 
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
-from tests.releases.released import LONG_PROFILE, PREVIOUS, RELEASES, released
+from tests.releases.released import LONG_PROFILE, PREVIOUS, released
 
 
-@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
-def old(directory, request):
-    """A copy of the older release, patched to take a snapshot after ten entries instead of thousands."""
-    copy = directory / request.param.commit
+@pytest.fixture(scope="module")
+def old(directory):
+    """A copy of the previous release, patched to take a snapshot after ten entries instead of thousands."""
+    copy = directory / PREVIOUS.commit
     for package in ("clussvc", "cluster_cli"):
-        shutil.copytree(released(request.param.commit) / package, copy / package)
+        shutil.copytree(released(PREVIOUS.commit) / package, copy / package)
     default = "compaction_entries: int = 5_000"
     (settings,) = (path for path in copy.glob("clussvc/*/raft/**/*.py") if default in path.read_text())
     settings.write_text(settings.read_text().replace(default, "compaction_entries: int = 10"))
@@ -24,7 +24,7 @@ def old(directory, request):
 
 
 @pytest.mark.parametrize("kind", ["snapshot", "disk"])
-def test_a_single_node_restores_everything_from_its_log(directory, old, kind):
+def test_a_downgraded_node_restores_everything_from_its_log(directory, old, kind):
     """The node has no peer and its database is deleted each time, so the log is the only source."""
     with Lab(directory=old / kind, nodes=1) as lab:
         cluster, node = ConsistentCluster(lab), lab[1]
@@ -37,8 +37,7 @@ def test_a_single_node_restores_everything_from_its_log(directory, old, kind):
         if kind == "snapshot":
             eventually((node.data / "log/raft.snapshot").exists, "the older release makes a snapshot")
 
-        downgrades = [(old, "OLD")] if old.name == PREVIOUS.commit else []
-        for release, name in ((None, "NEW"), *downgrades):
+        for release, name in ((None, "NEW"), (old, "OLD")):
             node.stop_service()
             node.wait_service_exit()
             for file in node.data.glob("cluster.db*"):
