@@ -61,6 +61,10 @@ class _State:
     def apply(self, index: int, command: bytes) -> bytes:
         return b""
 
+    @property
+    def needs_conversion(self) -> bool:
+        return False
+
     def snapshot_for_reset(self) -> bytes:
         return self.snapshot()
 

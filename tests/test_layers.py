@@ -113,8 +113,9 @@ MAY_IMPORT = {
     # Service.
     "balancer": {"nlb.host"},
     "plugin.testing": {"service"},
+    "migrations": {"consensus", "setup"},
     "setup": {"consensus"},  # A forced start reads and creates replicated logs.
-    "service": {"consensus", "nlb.host", "balancer", "setup"},
+    "service": {"consensus", "nlb.host", "balancer", "setup", "migrations"},
 }
 """The other components of its own layer that a component may import."""
 

@@ -18,6 +18,9 @@ KEEPALIVE_S = 1
 KEEPALIVES_MAX = 120
 """A machine that has rebooted, or has taken the cluster address over, answers a TCP keepalive with a reset."""
 
+WAITING_SUFFIX = ".waits"
+"""Ending of a file beside the service's socket, which says why the service cannot start yet."""
+
 RECONNECT_S = 60.0
 """For how long a client that follows or waits repeats a request that reaches no node, or only one that is starting."""
 RECONNECT_PAUSE_S = 0.3
@@ -51,14 +54,19 @@ class UnixEndpoint:
             ) from problem
         except OSError as problem:
             connected.close()
-            raise ClusterError(
-                "service-not-running",
-                f"The local cluster service does not answer at {self.path} ({problem.strerror or problem}). Start it "
-                "with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to another "
-                "machine. If this machine is not a node yet, or was evicted, create or join a cluster first.",
-                retryable=True,
-            ) from problem
+            message = f"The local cluster service does not answer at {self.path} ({problem.strerror or problem})."
+            raise ClusterError("service-not-running", f"{message} {self._remedy()}", retryable=True) from problem
         return connected
+
+    def _remedy(self) -> str:
+        try:
+            with open(self.path + WAITING_SUFFIX, encoding="utf-8") as file:
+                return file.read()
+        except OSError:
+            return (
+                "Start it with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to "
+                "another machine. If this machine is not a node yet, or was evicted, create or join a cluster first."
+            )
 
 
 class TlsEndpoint:

@@ -31,10 +31,18 @@ from clussvc.core.actions import (
 from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.ports import Done, Outcome, OutcomeKind
-from clussvc.quorum.change_notice import CHUNK_BYTES, GenerationNotice, StateAssembler, StateChunk, split_state
+from clussvc.quorum.change_notice import (
+    CHUNK_BYTES,
+    NO_GENERATION,
+    GenerationNotice,
+    StateAssembler,
+    StateChunk,
+    split_state,
+)
 
 LINGER_S = 2.0
 """How long the old log keeps running. Its quorum disk is also released during this time."""
@@ -230,7 +238,7 @@ class LogManager:
             self._send_generation(node)
 
     def _send_generation(self, node: int) -> None:
-        self._send_message(node, GenerationNotice(generation=self._quorum.generation))
+        self._send_message(node, GenerationNotice(generation=self._quorum.generation, level=LEVEL_MAX))
 
     def _send_message(self, node: int, message: GenerationNotice | StateChunk) -> None:
         self._send(node, FrameKind.QUORUM, codec.encode_value(message, max_bytes=MESSAGE_BYTES_MAX))
@@ -239,6 +247,8 @@ class LogManager:
         own = self._quorum.generation
         if isinstance(message, GenerationNotice):
             self._generations[sender] = message.generation
+            if message.generation == NO_GENERATION:
+                self._send_generation(sender)
             if message.generation != own:
                 self._handle_other_generation(sender, message.generation)
             return
@@ -250,7 +260,9 @@ class LogManager:
         if message.snapshot:
             snapshot = decode_snapshot(whole, cluster_id=self._cluster_id, source=f"from node {sender}")
             image, index, beginning = snapshot.image, snapshot.applied, whole
-        self._notify(QuorumChangeReceived(index=index, config=codec.decode_config(image), initial_snapshot=beginning))
+        config = codec.decode_config(image)
+        if config.level >= LEVEL_MIN:
+            self._notify(QuorumChangeReceived(index=index, config=config, initial_snapshot=beginning))
 
     def send_change_notice(self, action: SendQuorumChange) -> None:
         """Send the new quorum to a node. Returns immediately, because encoding a large configuration takes longer than

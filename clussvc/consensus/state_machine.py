@@ -11,19 +11,27 @@ from collections.abc import Callable
 from clussvc import codec
 from clussvc.consensus import lineage
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.global_update.apply.entry import apply, cluster_exists
+from clussvc.global_update.apply.entry import Applied, apply, cluster_exists
 from clussvc.global_update.apply.replicas.outdated_history import await_positions
+from clussvc.global_update.updates import CreateCluster, Proposal
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
 from clussvc.quorum.non_voters import non_voters
 
 _INDEX = struct.Struct("<Q")
 
 
+class EarlierFormat(Exception):
+    """The log holds a state below the oldest supported level, which only :mod:`clussvc.migrations` can read."""
+
+
 class ReplicatedState:
     """Implements the StateMachine interface of the Raft log and the quorum disk log."""
+
+    oldest_level = LEVEL_MIN
 
     def __init__(
         self,
@@ -59,6 +67,10 @@ class ReplicatedState:
     def encrypts(self) -> bool:
         """Whether every node can read an encrypted log. That includes a cluster that is yet to be created."""
         return self._config is None or self._config.level >= ENCRYPTION_LEVEL
+
+    @property
+    def needs_conversion(self) -> bool:
+        return False
 
     @property
     def readmitted(self) -> bool:
@@ -97,7 +109,9 @@ class ReplicatedState:
                 raise
             self.malformed += 1
             return _INDEX.pack(index)
-        applied = apply(self._config, proposal)
+        if self._config is None and isinstance(proposal.update, CreateCluster):
+            self._require_level(proposal.update.level)
+        applied = self._applied(proposal)
         self._config = applied.config if cluster_exists(applied.config) else None
         if cluster_exists(applied.config):
             self._notify(
@@ -122,4 +136,12 @@ class ReplicatedState:
         """Replace the configuration with an encoded one."""
         self._config = codec.decode_config(image) if image else None
         if self._config is not None:
+            self._require_level(self._config.level)
             self._notify(ConfigInstalled(index=index, config=self._config))
+
+    def _applied(self, proposal: Proposal) -> Applied:
+        return apply(self._config, proposal)
+
+    def _require_level(self, level: int) -> None:
+        if level < self.oldest_level:
+            raise EarlierFormat(f"the replicated log begins at functional level {level}")

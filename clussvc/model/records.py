@@ -82,6 +82,14 @@ class HistoryEntry:
     record: Record
 
 
+def history_entries(index: int, at_ms: int, records: tuple[Record, ...]) -> list[HistoryEntry]:
+    """Return the records of one log entry with their cursors."""
+    return [
+        HistoryEntry(cursor=index * RECORDS_PER_ENTRY_MAX + position, at_ms=at_ms, record=record)
+        for position, record in enumerate(records[:RECORDS_PER_ENTRY_MAX])
+    ]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Selection:
     """A filter for events. A field that is empty or 0 matches everything."""

@@ -16,6 +16,8 @@ from clussvc.model.tags import tagged
 CHUNK_BYTES = 1024 * 1024
 CHUNKS_MAX = 257
 """An encoded configuration is at most 256 MiB."""
+NO_GENERATION = -1
+"""The generation of a node that has no usable log, and therefore gets the state from every peer."""
 
 
 @tagged("Notice")
@@ -24,6 +26,8 @@ class GenerationNotice:
     """A message that names the generation of the log that the sender uses."""
 
     generation: int
+    level: int = 0
+    """The newest functional level of the sender's release, or 0 if it does not say."""
 
 
 @tagged("NewsPiece")

@@ -32,6 +32,7 @@ from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.engines import LogEngine
 from clussvc.consensus.log_manager import LogFactory, LogManager
 from clussvc.consensus.raft.protocol.link import CommittedEntryLost
+from clussvc.consensus.state_machine import EarlierFormat
 from clussvc.core.actions import (
     AddLogMember,
     CommandMonitor,
@@ -82,6 +83,7 @@ from clussvc.membership.peer_progress import PeerProgress, was_reverted_to_singl
 from clussvc.membership.round_trips import RoundTrips
 from clussvc.membership.self_fencing import SELF_FENCING_TOPIC
 from clussvc.metrics.switch import MetricsSwitch
+from clussvc.migrations.start.conversion import require_conversion
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
@@ -238,6 +240,8 @@ class ClusterService(Runtime):
         """Path of the node configuration file, for detecting changes since the start; None disables that."""
         self.forces_quorum = False
         """Whether the service has stopped in order to force quorum on this node alone."""
+        self.needs_conversion = False
+        """Whether the service has stopped because its log has delivered an earlier format."""
         self.was_signalled = False
         self.evicted_because = ""
         """A description of the eviction and of who reported it, set once this node learns of it. The node's stored
@@ -541,6 +545,12 @@ class ClusterService(Runtime):
         )
 
     def _log_failed(self, error: Exception) -> None:
+        if isinstance(error, EarlierFormat):
+            log.warning("service.waits", because=f"{error}, so the service restarts and waits for a converted state")
+            require_conversion(self._node_config)
+            self.needs_conversion = True
+            self.stop_service()
+            return
         if isinstance(error, Diverged):
             self._rollback.mark_overruled(str(error))
             self.die(f"{error}. It stops its resources; at its next start it sets its state aside and joins again")

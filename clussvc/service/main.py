@@ -356,7 +356,7 @@ def _run(options: argparse.Namespace) -> int:
             return BROKEN_INVARIANT
         finally:
             events.close()
-    if node.forces_quorum and not node.was_signalled:
+    if (node.forces_quorum or node.needs_conversion) and not node.was_signalled:
         run_again(_lasting_arguments(options))
     if node.evicted_because:
         print(f"clussvc: {node.evicted_because}; its cluster state is being removed", file=sys.stderr)
@@ -376,9 +376,11 @@ def _serve(options: argparse.Namespace, file: NodeConfig, requester: Requester) 
     """Run the service under its lock, and return it when it has stopped."""
     import structlog
 
+    from clussvc.migrations.start.conversion import convert_locally
     from clussvc.service.daemon import ClusterService
     from clussvc.service.hot_restart import take_over
     from clussvc.setup.bootstrap import kill_orphaned_monitors, read_bootstrap
+    from clussvc.setup.waiting import reporting_waits
 
     log = structlog.get_logger()
     flags = _flags_of(options)
@@ -387,15 +389,18 @@ def _serve(options: argparse.Namespace, file: NodeConfig, requester: Requester) 
     bootstrap = read_bootstrap(file)
     lost_log = ""
     handover = take_over()
-    ended = 0 if handover else kill_orphaned_monitors(file.run)
-    if ended:
-        log.warning("service.leftovers", monitors=ended)
     try:
         if handover:
             # An in-place restart repeats the command line, but must not repeat a recovery.
             flags = StartFlags(nogroupinfoevtlogging=flags.nogroupinfoevtlogging)
+            bootstrap, unconverted = convert_locally(file, bootstrap)
+            if unconverted is not None:
+                raise ClusterError("handover-failed", "the stored data must be converted first; start the service")
         else:
-            bootstrap, lost_log = _prepare_start(file, bootstrap, flags, requester.started)
+            with reporting_waits(file, requester.started) as on_wait:
+                bootstrap, lost_log = _prepare_start(file, bootstrap, flags, on_wait)
+            if ended := kill_orphaned_monitors(file.run):
+                log.warning("service.leftovers", monitors=ended)
         node = ClusterService(file, bootstrap, flags, lost_log, handover)
     except OSError as error:
         raise ClusterError("write-failed", f"cannot use {error.filename or file.data}: {error.strerror}") from error
@@ -415,6 +420,7 @@ def _prepare_start(
 
     Return the bootstrap record and, if the node must start without a log, the reason why its log is unusable.
     """
+    from clussvc.migrations.start.conversion import convert, convert_locally
     from clussvc.setup.clone_check import refuse_clone
     from clussvc.setup.forced_start import discard_overruled_log, force_quorum, reset_log
     from clussvc.setup.rollback_detection import refuse_outdated
@@ -424,6 +430,16 @@ def _prepare_start(
         refuse_outdated(file)
         refuse_clone(file)
         bootstrap = discard_overruled_log(file, bootstrap)
+    bootstrap, unconverted = convert_locally(file, bootstrap)
+    if unconverted is not None and flags.observer_flag:
+        raise ClusterError(
+            "switch-refused",
+            f"--{flags.observer_flag} cannot show the data of an earlier release; start the service without it, or with"
+            " --forcequorum if the quorum is lost",
+        )
+    if unconverted is not None:
+        forced, reset = flags.forcequorum, flags.resetquorumlog
+        return convert(file, bootstrap, unconverted, forced=forced, reset_log=reset, on_wait=on_wait), ""
     if flags.resetquorumlog:
         bootstrap, lost_log = reset_log(file, bootstrap)
     if flags.forcequorum:

@@ -33,7 +33,7 @@ from clussvc.core.events import (
     coalesce_reports,
 )
 from clussvc.core.node import NodeCore
-from clussvc.diagnostics.history.states import recorded_states
+from clussvc.diagnostics.history.states import gap_entries
 from clussvc.global_update.updates import Proposal, Update
 from clussvc.linux.clock import SLOWEST_RATE, steady_ms
 from clussvc.linux.process.pauses import PauseMeter
@@ -46,13 +46,11 @@ from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.outages.retention import Retained
 from clussvc.model.records import (
     EVERYTHING,
-    GAP,
     NOBODY,
-    RECORDS_PER_ENTRY_MAX,
     Author,
     HistoryEntry,
-    Record,
     Selection,
+    history_entries,
 )
 from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
@@ -483,26 +481,11 @@ class Runtime:
 
     def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
         self.secrets.update_config(event.config)
-        entries: list[HistoryEntry] = []
         if isinstance(event, Committed):
-            entries = [
-                HistoryEntry(
-                    cursor=event.index * RECORDS_PER_ENTRY_MAX + position,
-                    at_ms=event.proposal.at_ms,
-                    record=record,
-                )
-                for position, record in enumerate(event.records[:RECORDS_PER_ENTRY_MAX])
-            ]
+            entries = history_entries(event.index, event.proposal.at_ms, event.records)
             self._unlogged += entries
         else:
-            message = "This node has missed events up to here; other nodes may have them."
-            gap = Record(name=GAP, message=message, kind="cluster", object=event.config.name)
-            entries = [
-                HistoryEntry(
-                    cursor=(event.index + 1) * RECORDS_PER_ENTRY_MAX - 1, at_ms=self._clock.wall_ms(), record=gap
-                )
-            ]
-            entries += recorded_states(event.config, event.config.groups.values(), entries[0].cursor, entries[0].at_ms)
+            entries = gap_entries(event.index, event.config, self._clock.wall_ms())
         self._writer.add(event.index, event.config, entries)
 
     def _stop(self, action: StopService) -> None:

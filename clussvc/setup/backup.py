@@ -16,9 +16,11 @@ from typing import Final
 
 from clussvc import codec
 from clussvc.comms.key_ring import HISTORY_FILES
+from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Flag, Message
+from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.setup import age
 
 FORMAT: Final = 1
@@ -79,7 +81,7 @@ def read_backup(path: Path, passphrase: str | None = None) -> Backup:
             if head["format"] != FORMAT:
                 raise ValueError("it was made by a later release")
             return Backup(
-                config=codec.decode_config(archive.read("configuration")),
+                config=_supported(codec.decode_config(archive.read("configuration"))),
                 index=int(head["index"]),
                 at_ms=int(head["at_ms"]),
                 keys={name: archive.read(name) for name in KEYS},
@@ -97,6 +99,11 @@ def read_backup(path: Path, passphrase: str | None = None) -> Backup:
         zlib.error,
     ) as error:
         raise _incomplete(path, error) from error
+
+
+def _supported(config: Config) -> Config:
+    """Convert the configuration of an earlier release. A node that is recovered from it has no older peers."""
+    return upgrade(config, built_in_declarations()).config
 
 
 def _incomplete(path: Path, error: Exception) -> ClusterError:

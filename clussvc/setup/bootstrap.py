@@ -7,6 +7,7 @@ The data directory of a node:
   birth.json   the bootstrap record: founder or joiner, and the known members
   boot         the boot counter, incremented and synced at every start
   log/         journal and snapshot of the replicated log; log-N/ for later quorum generations
+  conversion/  only while data of an earlier release are being converted
   cluster.db   configuration and event history
   run/         what the resource monitors must clean up
   machine      the VM Generation ID; see rollback_detection.py, also for ``forgotten`` and ``<data>.past``

@@ -26,7 +26,6 @@ from typing import Final
 import structlog
 
 from clussvc import codec
-from clussvc.comms.key_ring import member_contexts
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.comms.wire import FrameKind
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
@@ -35,7 +34,6 @@ from clussvc.consensus.raft.persistence.stored_log import initialize_offline, re
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.core.events import Committed, ConfigInstalled
 from clussvc.global_update.apply.quorum.forced_quorum import with_forced_quorum
-from clussvc.linux.files import finish_change
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -47,6 +45,7 @@ from clussvc.quorum.force_quorum import ForceQuorumElection, Offer
 from clussvc.setup.bootstrap import BOOT_S_MAX, Bootstrap, read_database, read_initial_snapshot, write_bootstrap
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import LOST_NAME, OVERRULED_NAME, RollbackDetector
+from clussvc.setup.waiting import refuse_join, streams_before_start
 
 OFFER_INTERVAL_S: Final = 0.5
 """Interval at which a node sends its offer while it waits for the others."""
@@ -192,16 +191,18 @@ def force_quorum(
     bootstrap: Bootstrap,
     names: tuple[str, ...],
     *,
+    stored: StoredState | None = None,
     wait: Callable[[float], None] = time.sleep,
     on_wait: Callable[[str], None] = lambda _: None,
 ) -> Bootstrap:
     """Perform ``forcequorum``: continue with only the listed nodes, as a majority node set.
 
     Returns when this node may start, which is when it or another listed node has created the new log or is about to.
-    ``on_wait`` gets a sentence for the administrator before this node waits for the others.
+    ``on_wait`` gets a sentence for the administrator before this node waits for the others. ``stored`` replaces the
+    state that is read from this node's files.
     Raises ClusterError: ``force-refused`` for an invalid list, and the errors of :func:`read_stored`.
     """
-    stored = read_stored(file, bootstrap)
+    stored = stored or read_stored(file, bootstrap)
     config = stored.config
     listed = _listed(file, config, names)
     if config.quorum.kind is not QuorumKind.DISK and config.voters == frozenset(listed):
@@ -379,27 +380,13 @@ class ForceQuorumNegotiation:
             )
 
     def _streams(self) -> StreamTransport:
-        file, keys = self._node_config, self._node_config.keys
-        finish_change(keys)
-        server_tls, client_tls = member_contexts(keys)
-
-        async def nobody_joins(request: bytes) -> bytes:
-            return b'{"error": "this node is waiting to force quorum", "code": "no-quorum"}'
-
-        return StreamTransport(
-            node_id=file.node_id,
-            cluster_id=file.cluster_id,
-            listen=tuple((address, file.port) for address in file.addresses),
-            server_tls=server_tls,
-            client_tls=client_tls,
-            authority=(keys / "ca.pem").read_bytes(),
-            callbacks=StreamCallbacks(
-                on_message=self.receive,
-                on_connected=lambda node: None,
-                on_disconnected=lambda node: None,
-                on_join=nobody_joins,
-            ),
+        callbacks = StreamCallbacks(
+            on_message=self.receive,
+            on_connected=lambda node: None,
+            on_disconnected=lambda node: None,
+            on_join=refuse_join,
         )
+        return streams_before_start(self._node_config, callbacks)
 
     def _name(self, node: NodeId | None) -> str:
         return self._stored.config.node_name(node) if node is not None else "another node"

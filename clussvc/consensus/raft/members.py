@@ -38,17 +38,7 @@ class RaftMembers:
 
     def at(self, index: int) -> frozenset[int]:
         """Return the members after the entry at ``index``."""
-        if not self._journal.changes:
-            return self.base
-        members = set(self.base)
-        for change in self._journal.changes:
-            if change.index > index:
-                break
-            if change.adding:
-                members.add(change.node_id)
-            else:
-                members.discard(change.node_id)
-        return frozenset(members)
+        return self._journal.members_at(index, self.base)
 
     def current(self) -> frozenset[int]:
         """Return the members after the newest entry, committed or not."""

@@ -10,7 +10,7 @@ from clussvc.compat.events import former_owner
 from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.retention import STATE
-from clussvc.model.records import HistoryEntry, Record, ValueChange
+from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, ValueChange
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.alternatives import is_idle
 
@@ -47,6 +47,19 @@ def recorded_states(
         ]
         entries.append(HistoryEntry(cursor=cursor, at_ms=at_ms, record=_record(group.name, owner, states, because)))
     return entries
+
+
+def gap_entry(index: int, config: Config, at_ms: int) -> HistoryEntry:
+    """Return the event which shows that this node lacks events up to that log index."""
+    message = "This node has missed events up to here; other nodes may have them."
+    gap = Record(name=GAP, message=message, kind="cluster", object=config.name)
+    return HistoryEntry(cursor=(index + 1) * RECORDS_PER_ENTRY_MAX - 1, at_ms=at_ms, record=gap)
+
+
+def gap_entries(index: int, config: Config, at_ms: int) -> list[HistoryEntry]:
+    """Return the entries for a configuration that came without its events: the gap, and the states after it."""
+    gap = gap_entry(index, config, at_ms)
+    return [gap, *recorded_states(config, config.groups.values(), gap.cursor, at_ms)]
 
 
 def _state_of(resource: Resource, owner: str) -> str:

@@ -285,6 +285,10 @@ class DiskStateMachine(Protocol):
         """Whether every node can read an encrypted log."""
 
     @property
+    def needs_conversion(self) -> bool:
+        """Whether :meth:`snapshot` is converted from an earlier format, so that no node has that state yet."""
+
+    @property
     def mark(self) -> str:
         """The history mark: a short text that identifies the commands applied so far; never empty."""
 

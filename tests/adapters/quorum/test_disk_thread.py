@@ -64,6 +64,10 @@ class Entries:
             raise RuntimeError("a broken invariant")
         return b""
 
+    @property
+    def needs_conversion(self) -> bool:
+        return False
+
     def snapshot_for_reset(self) -> bytes:
         return self.snapshot()
 

@@ -519,6 +519,10 @@ class Member:
         self.applied.append(command)
         return b""
 
+    @property
+    def needs_conversion(self) -> bool:
+        return False
+
     def snapshot_for_reset(self) -> bytes:
         return self.snapshot()
 

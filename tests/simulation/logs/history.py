@@ -118,6 +118,10 @@ class SimState:
             )
         return _INDEX.pack(index)
 
+    @property
+    def needs_conversion(self) -> bool:
+        return False
+
     def snapshot_for_reset(self) -> bytes:
         return self.snapshot()
 

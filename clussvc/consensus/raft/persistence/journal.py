@@ -223,6 +223,20 @@ class Journal:
         """Whether the term, the vote and every truncation are durable."""
         return len(self._unwritten) == self._unwritten_entries
 
+    def members_at(self, index: int, base: frozenset[int]) -> frozenset[int]:
+        """Return the members after the entry at ``index``. ``base`` are those before the journal's changes."""
+        if not self._changes:
+            return base
+        members = set(base)
+        for change in self._changes:
+            if change.index > index:
+                break
+            if change.adding:
+                members.add(change.node_id)
+            else:
+                members.discard(change.node_id)
+        return frozenset(members)
+
     def term_at(self, index: int) -> int | None:
         """Return the term of the entry at an index, or None if the journal does not contain it."""
         position = index - self.first_index

@@ -1,4 +1,4 @@
-"""Offline access to a node's Raft log: read it, or initialise a new one, without joining the cluster.
+"""Offline access to a node's Raft log: read it, compact it or initialise a new one, without joining the cluster.
 
 All entries are included, whether or not they are known to be committed. Forced quorum must lose none of them
 (docs/decisions/change-of-quorum.md), and diagnostics show everything.
@@ -6,14 +6,16 @@ All entries are included, whether or not they are known to be committed. Forced 
 
 from __future__ import annotations
 
+import contextlib
 import shutil
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from clussvc.consensus.raft.persistence.entries import command_of
+from clussvc.consensus.raft.persistence.entries import Entry, command_of, is_command
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME, store_initial_snapshot
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity, reconcile
-from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.storage import DiskStorage, FileStorage
 
 
@@ -30,6 +32,9 @@ class StoredLog:
     image: bytes
     commands: tuple[bytes, ...]
     """The commands after the image, in order."""
+    current_term: int
+    members: frozenset[int]
+    """The members after the last entry."""
 
 
 def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: FileStorage | None = None) -> StoredLog:
@@ -37,27 +42,62 @@ def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: 
 
     Raises ClusterError like RaftNode if files are missing, damaged or belong to another node.
     """
-    storage = storage if storage is not None else DiskStorage()
-    path = directory / SNAPSHOT_NAME
-    data = storage.read(path)
-    snapshot = None if data is None else decode_snapshot(data, cluster_id=cluster_id, source=path)
-    identity = JournalIdentity(cluster_id=cluster_id, node_id=node_id, members=(node_id,), joining=False)
-    journal = Journal(directory / JOURNAL_NAME, identity, storage, create=False)
-    try:
-        reconcile(journal, snapshot, path)
-        entries = journal[0 : len(journal)]
-        assert isinstance(entries, list)
-        after = snapshot.index if snapshot is not None else 0
-        found = [command_of(entry) for entry in entries if entry[1] > after]
+    with _opened(directory, cluster_id, node_id, storage or DiskStorage()) as (journal, snapshot):
+        commands = (command_of(entry) for entry in _entries_after(journal, snapshot))
         return StoredLog(
             term=journal.last_term,
             index=journal.last_index,
             applied=snapshot.applied if snapshot is not None else 0,
             image=snapshot.image if snapshot is not None else b"",
-            commands=tuple(command for command in found if command is not None),
+            commands=tuple(command for command in commands if command is not None),
+            current_term=journal.getCurrentTerm(),
+            members=_members_at(journal, snapshot, journal.last_index),
         )
-    finally:
-        journal.close()
+
+
+def compact_offline(directory: Path, *, cluster_id: str, node_id: int, applied: int, image: bytes) -> None:
+    """Replace the entries up to command number ``applied``, which must be committed, by their resulting ``image``."""
+    storage = DiskStorage()
+    with _opened(directory, cluster_id, node_id, storage) as (journal, former):
+        commands = [entry for entry in _entries_after(journal, former) if is_command(entry)]
+        last = commands[applied - (former.applied if former is not None else 0) - 1]
+        snapshot = Snapshot(
+            cluster_id=cluster_id,
+            previous=journal[last[1] - journal.first_index - 1],
+            last=last,
+            members=tuple(sorted(_members_at(journal, former, last[1]))),
+            applied=applied,
+            image=image,
+        )
+        storage.replace(directory / SNAPSHOT_NAME, encode_snapshot(snapshot))
+        reconcile(journal, snapshot, directory / SNAPSHOT_NAME)
+
+
+@contextlib.contextmanager
+def _opened(
+    directory: Path, cluster_id: str, node_id: int, storage: FileStorage
+) -> Iterator[tuple[Journal, Snapshot | None]]:
+    path = directory / SNAPSHOT_NAME
+    data = storage.read(path)
+    snapshot = None if data is None else decode_snapshot(data, cluster_id=cluster_id, source=path)
+    identity = JournalIdentity(cluster_id=cluster_id, node_id=node_id, members=(node_id,), joining=False)
+    with contextlib.closing(Journal(directory / JOURNAL_NAME, identity, storage, create=False)) as journal:
+        reconcile(journal, snapshot, path)
+        yield journal, snapshot
+
+
+def _entries_after(journal: Journal, snapshot: Snapshot | None) -> list[Entry]:
+    after = snapshot.index if snapshot is not None else 0
+    return [entry for entry in journal[0:] if entry[1] > after]
+
+
+def _members_at(journal: Journal, snapshot: Snapshot | None, index: int) -> frozenset[int]:
+    identity = journal.identity
+    if snapshot is not None:
+        return journal.members_at(index, frozenset(snapshot.members))
+    # A joining node is in its own first list of members, but is a member only once the log adds it.
+    unconfirmed = {identity.node_id} if identity.joining else set()
+    return journal.members_at(index, frozenset(identity.members) - unconfirmed)
 
 
 def initialize_offline(

@@ -7,13 +7,18 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply.replicas.outdated_history import await_positions, prefer_missing_nodes
+from clussvc.global_update.apply.replicas.outdated_history import await_positions
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 
 
 def with_forced_quorum(config: Config, *, voters: frozenset[NodeId], generation: int) -> Config:
+    """Return the configuration after a forced quorum, which may have lost the newest synchronous sets."""
+    return with_new_log(await_positions(config), voters=voters, generation=generation)
+
+
+def with_new_log(config: Config, *, voters: frozenset[NodeId], generation: int) -> Config:
     """Return the configuration with a majority node set of these voters. A single node's local quorum stays local.
 
     No node is declared down and no group is released here. The new log decides that in the usual way from missed
@@ -35,7 +40,7 @@ def with_forced_quorum(config: Config, *, voters: frozenset[NodeId], generation:
     timing = quorum.timing_of(config.timing.profile)
     version = config.voters_version + 1
     return replace(
-        await_positions(config) if config.level >= 2 else prefer_missing_nodes(config, voters),
+        config,
         quorum=quorum,
         timing=timing,
         voters_version=version,

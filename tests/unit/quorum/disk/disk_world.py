@@ -129,6 +129,10 @@ class ListState:
         self.commands.append(command)
         return b""
 
+    @property
+    def needs_conversion(self) -> bool:
+        return False
+
     def snapshot_for_reset(self) -> bytes:
         return self.snapshot()
 
