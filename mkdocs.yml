@@ -208,6 +208,7 @@ nav:
       - decisions/tie-breakers.md
       - decisions/quorum-disk.md
       - decisions/change-of-quorum.md
+      - decisions/migrations.md
       - decisions/groups.md
       - decisions/primary-election.md
       - decisions/databases.md

@@ -685,7 +685,7 @@ def _listen_unix(path: Path) -> socket.socket:
         )
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        _make_reachable(path.parent)
+        make_reachable(path.parent)
         _remove_leftover(path)
         os.fchmod(listening.fileno(), 0o600)  # The file gets this mode. A umask would affect all threads.
         listening.bind(str(path))
@@ -702,7 +702,7 @@ def _listen_unix(path: Path) -> socket.socket:
     return listening
 
 
-def _make_reachable(directory: Path) -> None:
+def make_reachable(directory: Path) -> None:
     """Let operators enter the directory, whatever the umask is. An existing one of the user's choice is unchanged."""
     for path in (*reversed(directory.parents), directory):
         if not path.is_dir() or path == Path(DEFAULT_SOCKET).parent:

@@ -1072,8 +1072,8 @@ class ClusterService(Runtime):
         return fetch_authorities([where[0] for where in list(self._peer_addresses.values()) if where])
 
     def _may_renew_authority(self) -> bool:
-        config, view = self._core.config, self._view
-        return config is not None and config.level >= 1 and view.holds_quorum and view.coordinator == view.node
+        view = self._view
+        return self._core.config is not None and view.holds_quorum and view.coordinator == view.node
 
     def _use_keys(self, ring: KeyRing) -> None:
         """Switch to new keys. Remote administration, the console and the monitors read the files on each use
@@ -1095,12 +1095,11 @@ class ClusterService(Runtime):
 
     def _warn_of_certificate(self, problem: str) -> None:
         log.warning("certificate.ends", because=problem)
-        config = self._core.config
-        if config is not None and config.level >= 1 and self._view.holds_quorum:
+        if self._core.config is not None and self._view.holds_quorum:
             self._report_problem(problem)
 
     def _report_problem(self, problem: str) -> None:
-        """Add a warning about this node to the event history, if the node has quorum and the level allows it."""
+        """Add a warning about this node to the event history, if the node has quorum."""
         node = self.node_id()
         self.execute(ReportNodeFault(node=node, because=f"On {self.config().node_name(node)} {problem}"))
 

@@ -108,9 +108,7 @@ class JoinHandler:
         }
 
     def _check_level(self, question: dict[str, Any]) -> None:
-        """Refuse a release that cannot read the cluster's log, before its token is used. Level 0 releases send no
-        level.
-        """
+        """Refuse a release that cannot read the cluster's log, before its token is used."""
         level, known = self._access.config().level, int(question.get("level", 0))
         if known < level:
             raise ClusterError(

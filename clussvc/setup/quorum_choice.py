@@ -21,7 +21,6 @@ from clussvc.linux.storage.multipath import maps
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
@@ -221,11 +220,7 @@ def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *
         refusal = set_quorum(config, SetQuorum(quorum=example, voters_version=config.voters_version))
         if isinstance(refusal, Report):
             raise ClusterError(refusal.code, refusal.message)
-    chosen = choose(wanted, file, base_index=base_index, generation=generation, present=present)
-    if config.level < MULTIPATH_LEVEL and chosen is not present and maps.map_at(chosen.device):
-        # A node of an earlier release cannot register while one of its paths is down.
-        return replace(chosen, reservations=False)
-    return chosen
+    return choose(wanted, file, base_index=base_index, generation=generation, present=present)
 
 
 def _prepare(

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 import structlog
 
 from clussvc.admin.endpoints import WAITING_SUFFIX
+from clussvc.admin.server import make_reachable
 from clussvc.comms.key_ring import member_contexts
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.linux.files import finish_change, write_atomically
@@ -46,6 +47,7 @@ def reporting_waits(file: NodeConfig, requester: Callable[[str], None]) -> Itera
     def report(reason: str) -> None:
         log.warning("service.waits", because=reason)
         print(f"clussvc: {reason}", file=sys.stderr, flush=True)
+        make_reachable(path.parent)
         write_atomically(path, reason.encode(), mode=0o644)
         requester(reason)
 

@@ -2,8 +2,7 @@
 
 Malformed input raises only :class:`ClusterError`. The stream's frame size limits the message size.
 
-LogMark and SlotWritten are encoded as a ForwardResult for boot 0. No process has that boot number, so releases that do
-not know these messages ignore them.
+LogMark and SlotWritten are encoded as a ForwardResult for boot 0, which no process has.
 """
 
 from __future__ import annotations

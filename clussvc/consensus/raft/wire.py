@@ -116,7 +116,7 @@ class NewerTerm(_Message, frozen=True, tag="n"):
 
 
 class Successor(_Message, frozen=True, tag="S"):
-    """Names the node that a resigning leader wants to be elected. Older releases drop this message."""
+    """Names the node that a resigning leader wants to be elected."""
 
     node: Natural
 
@@ -142,16 +142,13 @@ class ForwardReply(_Message, frozen=True, tag="g"):
 
 
 class Reminder(_Message, frozen=True, tag="m"):
-    """Tells the receiver how many commands it previously reported as applied. Older releases drop this message."""
+    """Tells the receiver how many commands it previously reported as applied."""
 
     applied: Natural
 
 
 class SyncTime(_Message, frozen=True, tag="s"):
-    """The sender's recent sync time, and the lasting one that its health probe has found. 0 means a fast disk.
-
-    Older releases drop this message.
-    """
+    """The sender's recent sync time, and the lasting one that its health probe has found. 0 means a fast disk."""
 
     recent_ms: Natural
     lasting_ms: Natural

@@ -127,8 +127,8 @@ class DiskFollowers:
     def _refuse(self, node: NodeId, follower: _Follower, index: int) -> None:
         """Notify a node that it has entries which this log lacks, by sending it an empty history mark.
 
-        The node then stops. Earlier releases ignore the notice, and in that case this node stops instead, because two
-        different histories must not both continue. See AHEAD_MS.
+        The node then stops. If it does not, this node stops instead, because two different histories must not both
+        continue. See AHEAD_MS.
         """
         now_ms = self._context.now_ms
         follower.confirmed = -1

@@ -1,8 +1,7 @@
 """Voting rules for a node that was reverted to an earlier state, such as a backup or VM snapshot.
 
-Such a node's votes and acknowledgements, and the leases based on them, are void (docs/decisions/replicated-log.md). So
-that leaders of every release respect this, the node never acknowledges entries: its replies only give the index to
-continue from.
+Such a node's votes and acknowledgements, and the leases based on them, are void (docs/decisions/replicated-log.md). The
+node therefore never acknowledges entries: its replies only give the index to continue from.
 
 The time without a vote ends in one of two ways, and the node then votes only in terms later than any that it has
 learned of.
