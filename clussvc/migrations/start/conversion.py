@@ -143,7 +143,7 @@ class _Wait:
         chosen = self._raft.step()
         if chosen is not None or self._disk is None:
             return chosen
-        return self._disk.step(may_compete=self._peers.none_is_older)
+        return self._disk.step(may_compete=self._peers.allow_conversion)
 
     def _may_follow(self, state: State) -> bool:
         """Return whether a running peer's state is ahead. A node whose vote may have ended its log must leave it."""

@@ -120,12 +120,15 @@ class Peers:
         return sorted(node for node, peer in unknown.items() if peer.since_s <= connected_by_s)
 
     @property
-    def none_is_older(self) -> bool:
-        """Whether every peer is upgraded, or has had time to connect and has not."""
+    def allow_conversion(self) -> bool:
+        """Whether no peer runs an earlier release, and each has had time to connect and to offer its state."""
+        connected_by_s = time.monotonic() - LISTEN_S
         with self._lock:
             is_complete = len(self._peers) == len(self._addresses)
-            are_upgraded = all(peer.is_upgraded for peer in self._peers.values())
-        return are_upgraded and (is_complete or time.monotonic() - self._started_s >= LISTEN_S)
+            running = [peer for peer in self._peers.values() if peer.status is None]
+        if not is_complete and self._started_s > connected_by_s:
+            return False
+        return all(peer.is_upgraded and peer.since_s <= connected_by_s for peer in running)
 
     def announce(self, status: Status) -> None:
         """Send this node's status to all peers, and ask those that do not wait for their state."""

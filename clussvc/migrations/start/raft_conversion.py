@@ -17,7 +17,6 @@ from clussvc.migrations.start.peers import Peers, State, state_in
 from clussvc.migrations.start.stored_state import Replay, StoredNode
 from clussvc.model.ids import NodeId
 from clussvc.model.tags import tagged
-from clussvc.quorum.disk.owner import RESET_INDEX_JUMP
 from clussvc.quorum.virtual_voter import split_members
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import RollbackDetector
@@ -66,7 +65,7 @@ class RaftConversion:
 
     def step(self) -> State | None:
         """Act on the peers' latest messages, and return the chosen state once there is one."""
-        if self._peers.none_is_older:
+        if self._peers.allow_conversion:
             self._vote()
         self._peers.announce(self._status)
         agreement = self._agreement()
@@ -101,12 +100,12 @@ class RaftConversion:
 
     def _convert(self) -> State:
         config = self._replay.converted()
-        # The next generation, not one from the clock: a forced quorum that these nodes have missed must still win.
+        # Only the next generation and index, because a forced quorum that these nodes have missed must still win.
         config = with_new_log(config, voters=config.voters, generation=config.quorum.generation + 1)
         snapshot = initial_snapshot(
             cluster_id=self._file.cluster_id,
             members=frozenset(config.voters),
-            index=self._replay.index + RESET_INDEX_JUMP,
+            index=self._replay.index + 1,
             image=codec.encode_config(config),
         )
         return State(index=snapshot.applied, config=config, snapshot=encode_snapshot(snapshot))

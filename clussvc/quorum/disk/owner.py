@@ -62,7 +62,7 @@ TAKEOVER_RETRY_MS = 10_000
 UNSUITABLE_RETRY_MS = 1_000
 """Pause after finding a disk that is unusable or belongs to another cluster."""
 RESET_INDEX_JUMP = 1_000_000
-"""Increase of the index when a log is reset or converted. It exceeds anything that another node can have applied."""
+"""Increase of the index when a damaged log is reset. It exceeds anything that another node can have applied."""
 
 
 class DiskOwner:
@@ -349,7 +349,7 @@ class DiskOwner:
             self.retire()
             return
         if self._applied.state.needs_conversion:
-            self._applied.restore(self._applied.index + RESET_INDEX_JUMP, self._applied.state.snapshot())
+            self._applied.restore(self._applied.index + 1, self._applied.state.snapshot())
         yield from self.writer.write_snapshot(location, generation=0, area=2 * self._slots.mine.pair)
         if self._lease.role is not DiskRole.TAKING_OVER:
             return
