@@ -12,7 +12,6 @@
 - ``password``: the replication password.
 - ``tls``: ``encrypted`` if replicas must use TLS, and ``certificate`` if they must also present one.
 - ``cluster-server.pem`` and ``cluster-ca.pem``: see :mod:`..config.tls`.
-- ``made``: the inode number of a data directory that the cluster created, and may therefore replace.
 - ``stopped``: the process id of a server that the primary's resource stopped. It is restarted as a standby.
 - ``data.LABEL`` and ``exchanging``: see :mod:`.data_sets`.
 - ``rewinding``: a rewind is in progress, and no server may use the data until it has finished.

@@ -25,6 +25,8 @@ from clussvc.resources.types.postgresql.server.layout import STANDBY_MARK, Repli
 
 RECORD: Final = "origin"
 RESOURCE: Final = "resource"
+MADE_MARK: Final = "made"
+"""Only read: it holds the inode number of data that the cluster created before there was a record."""
 TOKEN: Final = "pg_stat_tmp/clussvc.origin"  # noqa: S105 -- a file name
 CODE_LENGTH: Final = 8
 
@@ -56,7 +58,7 @@ def origin_of(layout: ReplicaLayout) -> Origin:
         return recorded
     if (layout.data / "recovery.signal").exists():
         return Origin.RESTORE
-    earlier = _of_earlier_release(layout)
+    earlier = _without_record(layout)
     if earlier is not None:
         return earlier
     settings = read_settings(layout.data / "postgresql.conf", layout.data / AUTO_CONF, user=layout.user)
@@ -93,10 +95,7 @@ def record_origin(
     if inherited is not None:
         record["inherited"] = inherited.value
     layout.write(RECORD, json.dumps(record), durable=True)
-    if origin is Origin.MADE:
-        layout.write("made", str(inode), durable=True)  # Release 0.2.0 reads this file.
-    else:
-        (layout.directory / "made").unlink(missing_ok=True)
+    (layout.directory / MADE_MARK).unlink(missing_ok=True)
 
 
 def inherit(layout: ReplicaLayout) -> None:
@@ -165,15 +164,13 @@ def _record(layout: ReplicaLayout) -> dict[str, Any]:
         return {}
 
 
-def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
-    """Return the origin of data that release 0.2.0 managed. A primary of that release is recognised by
-    primary_conninfo.
-    """
+def _without_record(layout: ReplicaLayout) -> Origin | None:
+    """Return the origin of data that the cluster managed without a record. A primary is known by primary_conninfo."""
     if (layout.directory / RECORD).exists():
         return None
     if _label(layout.data) and not (layout.directory / REWINDING).exists():
         return None
-    if layout.names_data("made"):
+    if layout.names_data(MADE_MARK):
         return Origin.MADE
     connection = read_settings(layout.data / AUTO_CONF, user=layout.user).get("primary_conninfo", "")
     managed = (layout.directory / "settings.conf").exists() and str(layout.directory / "password") in connection

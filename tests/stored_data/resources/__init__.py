@@ -1,0 +1,3 @@
+"""Files that resources and monitors of each release have written."""
+
+SUITE = "unit"
