@@ -36,7 +36,7 @@ ONE, TWO = key_of("disk", "NODE1"), key_of("disk", "NODE2")
 def disk_of(machine: Machine, device: str, node: int = 1, name: str = "disk", **values: object) -> ResourceSpec:
     point = str(machine.folder / f"{name}{node}")
     values = {"MountPoint": point, "looks_alive_interval_ms": 1_000, "is_alive_interval_ms": 3_000, **values}
-    return replace(machine.spec(device, name, **values), node_name=f"NODE{node}", level=2)
+    return replace(machine.spec(device, name, **values), node_name=f"NODE{node}")
 
 
 def start(driver: Driver, resource: ResourceSpec, epoch: int = 1) -> None:
@@ -294,13 +294,9 @@ def test_two_volumes_share_the_reservation(san: San, machine: Machine) -> None:
     assert ([], False) == (san.keys(), san.is_reserved())
 
 
-def test_no_reservation_beside_earlier_releases_or_foreign_keys(san: San, machine: Machine) -> None:
+def test_no_reservation_beside_foreign_keys(san: San, machine: Machine) -> None:
     formatted(san, 1)
     one = disk_of(machine, san.map(1), Signature=uuid_of(san.map(1)))
-    start(machine.driver, replace(one, level=1))
-    assert [] == san.keys()
-    stop(machine.driver, one)
-
     assert ScsiPath(san.name(1, 1)).send(scsi.REGISTER_AND_IGNORE, 0, 0x1234)
     assert "is reserved by another cluster or program (key 0x1234)" in machine.driver.online(one, 2).detail
     machine.terminate(one, 2)

@@ -87,7 +87,7 @@ def declared(name, **fields):
 
 def world_with(*types):
     """Return two nodes, and for each type a group of that name with one resource."""
-    world = World().do(replace(CREATE_CLUSTER, level=3, types=BUILT_IN))
+    world = World().do(replace(CREATE_CLUSTER, types=BUILT_IN))
     join(world, "NODE2")
     world.up(N1).up(N2)
     for info in types:

@@ -63,17 +63,6 @@ def test_an_older_version_is_used_only_if_it_can_run_the_resources(world, privat
     assert is_usable == (N1 in possible_nodes(world.config, "Store"))
 
 
-def test_below_level_3_the_node_holds_it_back_and_apply_is_unchanged(world):
-    old = declared("Store", private=(replace(SIZE, unit=""), KEY))
-    new = replace(old, version=2, private=(replace(SIZE, unit="", maximum=64), KEY))
-    types = {**world.config.types, "store": replace(world.config.types["store"], declaration=old)}
-    world.config = replace(world.config, level=2, types=types)
-
-    assert old == install(world, new)
-    assert N1 not in possible_nodes(world.config, "Store")
-    assert world.send(RegisterType(declaration=new)).refusal is None
-
-
 def test_a_refused_move_has_the_reason(world):
     install(world, broken={"store": TypeFault(reason="cannot be loaded: SyntaxError", remedy="fix it")})
 

@@ -12,6 +12,7 @@ import pytest
 
 from clussvc.linux.process.tree import RESOURCE_MARKER, RUN_MARKER, ProcessSelector, kill_all, living, tree_of
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
     BringOnline,
     MonitorDied,
@@ -51,6 +52,7 @@ class Harness:
             type=type_name,
             group=GroupId(name),
             group_name=name,
+            level=LEVEL_MAX,
             private=complete_private(TypeCatalogue().find(type_name).info, values),
             providers=tuple(providers),
             looks_alive_interval_ms=CHECK_INTERVAL_MS,

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import OpenResource, PropertyValue, ResourceSpec, SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.monitor.client.connection import MonitorClient
@@ -40,6 +41,7 @@ def spec(name: str, type_name: str, *, group: str = "g", **changes: object) -> R
         type=type_name,
         group=GroupId(group),
         group_name=group,
+        level=LEVEL_MAX,
         private=private,
         looks_alive_interval_ms=fields["looks_alive_interval_ms"],
         is_alive_interval_ms=fields["is_alive_interval_ms"],
@@ -96,7 +98,7 @@ class DriverWithLog(Driver):
             if report.nodes is None:
                 record = replace(record, term=record.term + 1)
             else:
-                record = replace(record, nodes=report.nodes, history=None)
+                record = replace(record, nodes=report.nodes, history=WalHistory())
             self.sync_sets[report.resource] = record
             self.send(record)
         self._reports.put(report)

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.replication.rules.exclusions import exclusions
 from clussvc.resources.types.leadership import Leadership
@@ -16,7 +17,9 @@ def excluded(owner, sites, **private):
         for number, site in enumerate(sites, 1)
     }
     primary = Resource(id="p", name="Primary", type="Leadership", group="g", private=private)
-    config = Config(cluster="c", name="C", level=2, nodes=nodes, groups={"g": Group(id="g", name="G", owner=owner)})
+    config = Config(
+        cluster="c", name="C", level=LEVEL_MAX, nodes=nodes, groups={"g": Group(id="g", name="G", owner=owner)}
+    )
     types = {"leadership": RegisteredType(declaration=Leadership.info)}
     return set(exclusions(replace(config, types=types, resources={"p": primary}), primary))
 

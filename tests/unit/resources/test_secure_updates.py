@@ -1,18 +1,12 @@
 """Secure DNS updates: property rules, the choice of the principal, and the input and output of nsupdate."""
 
-from dataclasses import replace
-
 import pytest
 from dns.rcode import Rcode
 from dns.update import UpdateMessage
 
-from clussvc.global_update.apply.resource_types import with_types
-from clussvc.resource_manager.mistakes import mistakes_of
-from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.resources.types.network.dns.gss_tsig import commands_of, result_of
 from clussvc.resources.types.network.keytab import login_principal
 from clussvc.resources.types.network.network_name import NetworkName
-from tests.unit.groups.samples import cluster, group, resource
 
 SECURE = {"Name": "FS1", "DnsSuffix": "ad.example.com", "SecureUpdates": 1, "Keytab": ".samba/krb5.keytab"}
 UNVERIFIED = "; TSIG error with server: tsig verify failure"
@@ -35,14 +29,6 @@ def test_contradictory_properties_are_refused(change, problem):
     (found,) = NetworkName.check(SECURE | change)
 
     assert problem in found
-
-
-@pytest.mark.parametrize(("level", "refused"), [(1, ["SecureUpdates"]), (2, [])])
-def test_secure_updates_need_level_2(level, refused):
-    name = replace(resource("name", "FILES"), type="Network Name", private=SECURE)
-    config = with_types(replace(cluster(group("FILES", 1), name), level=level), built_in_declarations())
-
-    assert refused == [each.name for each in mistakes_of(config, name, ["SecureUpdates"])]
 
 
 def test_validation_names_the_missing_programs(monkeypatch, tmp_path):

@@ -254,7 +254,7 @@ def test_rabbitmq_records_its_disabled_feature_flags(site):
     (site.disk / "queues").mkdir()
     shutil.chown(site.disk / "queues", "rabbitmq")
     (site.disk / "queues/rabbitmq-env.conf").write_text("FEATURE_FLAGS=quorum_queue\n")
-    broker = site.online(replace(site.resource("Message Queuing", Password="x", **OFTEN), level=3))
+    broker = site.online(site.resource("Message Queuing", Password="x", **OFTEN))
 
     assert "stream_queue" in warning(site, broker, "flags")
     recorded = {report.name: report.value for report in site.driver.reports if isinstance(report, PropertyChanged)}

@@ -17,7 +17,7 @@ def test_a_server_cannot_rule_out_a_feature_of_its_share(change, feature):
     def refusal(value, depends_on):
         server = resource("server", "FILES", type="File Server", private={})
         share = resource("public", "FILES", type="File Share", private={feature: value}, depends_on=depends_on)
-        config = replace(cluster(group("FILES", 1), server, share), level=2)
+        config = cluster(group("FILES", 1), server, share)
         return refusals(config, replace(server, private=change), *change)
 
     (message,) = refusal(1, ("server",))

@@ -26,14 +26,12 @@ RARELY = "every 99999d"
 
 
 class Task:
-    def __init__(self, driver, folder, then="true", level=3, pending_timeout_ms=None, **values):
+    def __init__(self, driver, folder, then="true", pending_timeout_ms=None, **values):
         self.driver, self.file = driver, folder / "runs"
         self.file.touch()
         given = {"CommandLine": f"sh -c 'echo $$ >>{self.file}; {then}'", "Schedule": RARELY, **values}
         self.spec = spec("task", "Scheduled Task", **complete_private(ScheduledTask.info, given))
-        self.spec = replace(
-            self.spec, level=level, pending_timeout_ms=pending_timeout_ms or self.spec.pending_timeout_ms
-        )
+        self.spec = replace(self.spec, pending_timeout_ms=pending_timeout_ms or self.spec.pending_timeout_ms)
         self.start()
 
     def start(self):
@@ -152,7 +150,7 @@ def test_a_run_continues_after_a_suspension_that_outlasts_its_time_limit(driver,
 
 def test_a_run_finishes_with_its_values_and_the_next_one_gets_the_new_ones(driver, tmp_path):
     script = f"until [ -e {tmp_path}/gate ]; do sleep 0.02; done; exit $STATUS"
-    task = Task(driver, tmp_path, script, level=4, LastRun=LONG_AGO, Environment=("STATUS=3",))
+    task = Task(driver, tmp_path, script, LastRun=LONG_AGO, Environment=("STATUS=3",))
     task.notes("begun")
     read_pid(task.file)
     task.change(Environment=("STATUS=0",))
@@ -166,7 +164,7 @@ def test_a_run_finishes_with_its_values_and_the_next_one_gets_the_new_ones(drive
 
 @pytest.mark.parametrize("reason", [reason for reason in StateChangeReason if reason.is_planned])
 def test_a_planned_stop_lets_a_run_finish(driver, tmp_path, reason):
-    task = Task(driver, tmp_path, "sleep 0.5", level=4, LastRun=LONG_AGO)
+    task = Task(driver, tmp_path, "sleep 0.5", LastRun=LONG_AGO)
     task.notes("begun")
     task.take_offline(reason)
     task.notes("succeeded")
@@ -175,7 +173,7 @@ def test_a_planned_stop_lets_a_run_finish(driver, tmp_path, reason):
 
 @pytest.mark.parametrize(("reason", "timeout_s"), [(StateChangeReason.MOVE, 1), (StateChangeReason.FAILOVER, 1_000)])
 def test_a_run_is_interrupted_at_the_stop_timeout_or_by_a_failover(driver, tmp_path, reason, timeout_s):
-    task = Task(driver, tmp_path, "sleep 1000", level=4, LastRun=LONG_AGO, StopTimeout=timeout_s)
+    task = Task(driver, tmp_path, "sleep 1000", LastRun=LONG_AGO, StopTimeout=timeout_s)
     task.notes("begun")
     pid = read_pid(task.file)
     task.take_offline(reason)
@@ -186,7 +184,7 @@ def test_a_run_is_interrupted_at_the_stop_timeout_or_by_a_failover(driver, tmp_p
 
 
 def test_a_move_waits_beyond_the_pending_timeout_until_the_stop_timeout_is_lowered(driver, tmp_path):
-    task = Task(driver, tmp_path, "sleep 1000", level=4, LastRun=LONG_AGO, pending_timeout_ms=1_000)
+    task = Task(driver, tmp_path, "sleep 1000", LastRun=LONG_AGO, pending_timeout_ms=1_000)
     task.notes("begun")
     pid = read_pid(task.file)
     task.take_offline(StateChangeReason.MOVE)
@@ -200,7 +198,7 @@ def test_a_move_waits_beyond_the_pending_timeout_until_the_stop_timeout_is_lower
 
 
 def test_the_delayed_record_of_a_former_owner_is_replaced(driver, tmp_path):
-    task = Task(driver, tmp_path, level=4, LastRun=LONG_AGO)
+    task = Task(driver, tmp_path, LastRun=LONG_AGO)
     task.notes("begun", "succeeded")
     task.change(**{RUN_REQUEST: 1})
     task.notes("begun")
@@ -216,7 +214,7 @@ def test_the_memory_limit_holds_for_every_run(driver, tmp_path):
     if os.geteuid() or unenforceable_limits({"MemoryLimit": 16}):
         pytest.skip("needs root and the memory controller")
     script = "dd if=/dev/zero of=/dev/null bs=64M count=1"
-    task = Task(driver, tmp_path, script, level=4, LastRun=LONG_AGO, MemoryLimit=16)
+    task = Task(driver, tmp_path, script, LastRun=LONG_AGO, MemoryLimit=16)
     task.notes("begun", "failed")
     task.change(**{RUN_REQUEST: 1})
     task.notes("begun", "failed")

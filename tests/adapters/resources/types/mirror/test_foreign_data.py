@@ -10,7 +10,7 @@ import pytest
 
 from clussvc.linux.storage import drbd
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.replicas import MirrorView
+from clussvc.model.resources.replicas import MirrorView, WalHistory
 from clussvc.replication.rules.mirror import Disk, DrbdState, Link
 from clussvc.resources.types.base import Copies
 from clussvc.resources.types.mirror import backing_disk, local_mirror, mirrored_disk, owner
@@ -82,7 +82,7 @@ def test_blank_disks_under_an_exported_signature_name_the_remedy(monkeypatch):
     monkeypatch.setattr(owner, "read_state", Mock(return_value=blank))
     resource = Mock(properties={"Signature": OURS}, node_name="A")
     resource.name = "FILES Disk"
-    resource.tell_copies.return_value = Mock(nodes=frozenset(), history=None)
+    resource.tell_copies.return_value = Mock(nodes=frozenset(), history=WalHistory())
     mirror = Mock(lock=threading.Lock())
 
     with pytest.raises(ClusterError, match="cluster resource unset 'FILES Disk' Signature"):

@@ -97,7 +97,7 @@ class Sweep(contextlib.ExitStack):
             self.site.run("sh", "-ec", f"{MACHINE}\nchmod 755 /run")
             self.site.run("install", "-d", "-m755", self.site.disk)
             self.site.run("install", "-d", "-m755", "-o", self._case.user, self.site.disk / "home")
-            self._resources = [replace(resource, level=3) for resource in self._case.make(self.site)]
+            self._resources = list(self._case.make(self.site))
             stack.callback(self._stop_nodes)
             self._start_nodes()
             self.push(stack.pop_all())

@@ -66,8 +66,7 @@ class Pair:
         self.in_sync: tuple[str, ...] = ()
         self.term = 0
         self.refusal = ""
-        self.history: WalHistory | None = None
-        """None simulates functional level 1."""
+        self.history = WalHistory()
         private = complete_private(
             COPY.info,
             {
@@ -116,7 +115,7 @@ class Pair:
             refusal = "the term is over"
         elif not refusal:
             self.in_sync = report.nodes
-        if self.history is not None and report.timeline:
+        if report.timeline:
             self.history = replace(self.history, allotted=report.timeline)
         self.driver.send(
             SyncSetAnswered(

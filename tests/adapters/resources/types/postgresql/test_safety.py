@@ -51,11 +51,10 @@ TIMELINE = "select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"
 
 
 class Node(Pair):
-    """A node at functional level 2 whose data an administrator has provided."""
+    """A node whose data an administrator has provided."""
 
     def __init__(self, driver: Driver, home: ReplicaLayout) -> None:
         super().__init__(driver, home)
-        self.history = WalHistory()
         self.epoch = 0
 
     def set(self, **values: object) -> None:
