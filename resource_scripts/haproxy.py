@@ -55,7 +55,7 @@ def _config_file(values: Any, trial: Any) -> Any:
 
 def _exposure(path: Any) -> str:
     """Return why root cannot run the server with this file, or ""."""
-    reason = path.exposure() if hasattr(path, "exposure") else ""  # Releases before 0.5.0 lack it.
+    reason = path.exposure()
     remedy = "Move it to a directory that only root can change, such as /etc/haproxy, and give it to root"
     return reason and f"HAProxy starts as root, so it cannot use the ConfigFile {path}: {reason}. {remedy}"
 
@@ -92,13 +92,12 @@ def online(resource: Any) -> None:
 
 def offline(resource: Any) -> None:
     """Let requests finish for DrainSeconds, in which new clients are refused. Then have the server close the rest."""
-    left_ms = getattr(resource, "stop_left_ms", lambda limit_ms: limit_ms)  # Releases before 0.4.0 lack it.
     drain_ms = 1000 * int(resource.properties.get("DrainSeconds", DRAIN_S))
     for master in masters:
         os.kill(master.pid, signal.SIGUSR1)
-        if master.wait(min(drain_ms, left_ms(10_000) // 2)) is None:
+        if master.wait(min(drain_ms, resource.stop_left_ms(10_000) // 2)) is None:
             resource.log_warning("closing the connections that are still open after DrainSeconds")
-            resource.stop_processes(left_ms(1_000))
+            resource.stop_processes(resource.stop_left_ms(1_000))
 
 
 def client_endpoint(resource: Any) -> tuple[str, int]:

@@ -17,10 +17,7 @@ import shutil
 from collections.abc import Iterator
 from typing import Any
 
-try:
-    from clussvc.resources.types.needs import package_hint
-except ImportError:  # Releases before 0.3.0 know only Debian's package names.
-    package_hint = str  # type: ignore[assignment]
+from clussvc.plugin.types import package_hint
 
 DEFAULTS = {"Folder": "mariadb", "Port": 3306, "ConfigFile": "", "User": "mysql", "Initialize": 0}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
@@ -87,8 +84,7 @@ def check_config(values: Any, trial: Any) -> str:
     unknown = re.search(r"unknown (?:variable|option) '-*([\w-]+)", done.output)
     if done.status in (0, 127) or (unknown and unknown[1].replace("-", "_").startswith(tuple(plugins))):
         if unsafe := _unsafe(_configured(trial, f"--defaults-file={path}", user)):
-            with contextlib.suppress(AttributeError):  # Releases before 0.4.0 have no warnings here.
-                trial.warn(*unsafe.values())
+            trial.warn(*unsafe.values())
         return ""
     errors = [line for line in done.output.splitlines() if "[Warning]" not in line and "[Note]" not in line]
     return f"MariaDB rejects ConfigFile: {' '.join(errors)}"
@@ -132,15 +128,14 @@ def online(resource: Any) -> None:
         try:
             return is_alive(resource)
         except RuntimeError:  # The server opens its socket only after the recovery, whose progress it prints.
-            return _report(resource, "loading", resource.last_output().strip().rpartition("\n")[2])
+            return bool(resource.report_health("loading", resource.last_output().strip().rpartition("\n")[2]))
 
     resource.wait_until(has_recovered)
 
 
 def offline(resource: Any) -> None:
     """Shut down cleanly."""
-    left_ms = getattr(resource, "stop_left_ms", None)  # Releases before 0.4.0 lack it.
-    resource.stop_processes(left_ms() if left_ms else resource.pending_timeout_ms * 3 // 4)
+    resource.stop_processes(resource.stop_left_ms())
 
 
 def client_endpoint(resource: Any) -> tuple[str, int]:
@@ -167,9 +162,12 @@ def is_alive(resource: Any) -> bool:
         if not answer or (int(answer[1]) in CLIENT_ERRORS and int(answer[1]) not in LOGIN_PLUGIN_ERRORS):
             raise RuntimeError(done.output)
         if int(answer[1]) in BUSY_ERRORS:
-            return _report(resource, "busy", f"{answer[0]}. Reduce the load, or raise the limit in ConfigFile")
+            return bool(
+                resource.report_health("busy", f"{answer[0]}. Reduce the load, or raise the limit in ConfigFile")
+            )
     remedy = f"CREATE OR REPLACE USER {resource.User}@localhost IDENTIFIED VIA unix_socket"
-    return _report(resource, "locked-out", f"{done.output}. The check needs an account without privileges: {remedy}")
+    refusal = f"{done.output}. The check needs an account without privileges: {remedy}"
+    return bool(resource.report_health("locked-out", refusal))
 
 
 def _query(resource: Any, account: str) -> Any:
@@ -196,11 +194,6 @@ def _pinned_socket(path: Any, user: str) -> Iterator[str]:
         yield f"/proc/{os.getpid()}/fd/{descriptor}"
     finally:
         os.close(descriptor)
-
-
-def _report(resource: Any, state: str, answer: str, **limit: int) -> bool:
-    report = getattr(resource, "report_health", None)  # Releases before 0.4.0 lack it.
-    return bool(report(state, answer, **limit)) if report else state != "loading"
 
 
 def _configured(runner: Any, defaults: str, user: str) -> dict[str, str]:

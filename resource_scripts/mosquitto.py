@@ -11,10 +11,7 @@ import shutil
 import socket
 from typing import Any
 
-try:
-    from clussvc.resources.types.needs import package_hint
-except ImportError:  # Releases before 0.3.0 know only Debian's package names.
-    package_hint = str  # type: ignore[assignment]
+from clussvc.plugin.types import package_hint
 
 DEFAULTS = {"Folder": "mosquitto", "Port": 1883, "ConfigFile": "", "User": "mosquitto"}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
@@ -93,8 +90,7 @@ def online(resource: Any) -> None:
 
 def offline(resource: Any) -> None:
     """Stop cleanly, so that the server saves its data."""
-    left_ms = getattr(resource, "stop_left_ms", None)  # Releases before 0.4.0 lack it.
-    resource.stop_processes(left_ms() if left_ms else resource.pending_timeout_ms * 3 // 4)
+    resource.stop_processes(resource.stop_left_ms())
 
 
 def client_endpoint(resource: Any) -> tuple[str, int]:

@@ -20,10 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-try:
-    from clussvc.resources.types.needs import package_hint
-except ImportError:  # Releases before 0.3.0 know only Debian's package names.
-    package_hint = str  # type: ignore[assignment]
+from clussvc.plugin.types import package_hint
 
 DEFAULTS = {"Folder": "redis", "Port": 6379, "ConfigFile": "", "Program": "redis-server", "User": "redis"}
 KNOWN_PROPERTIES = (*DEFAULTS, "Account", "Password")
@@ -88,8 +85,7 @@ def check_config(values: Any, trial: Any) -> str:
         return f"Redis rejects ConfigFile: it does not know {', '.join(unknown)}"
     if END in output or (not trial.online and "No such file" in output):
         if unsafe := _unsafe(_configured(path, user)):
-            with contextlib.suppress(AttributeError):  # Releases before 0.4.0 have no warnings here.
-                trial.warn(*unsafe.values())
+            trial.warn(*unsafe.values())
         return ""
     # The line itself may hold a password.
     said = [line.split()[1] if line.startswith(">>> ") else line for line in output.splitlines()]
@@ -117,8 +113,7 @@ def online(resource: Any) -> None:
 
 def offline(resource: Any) -> None:
     """Stop cleanly, so that the server saves its data."""
-    left_ms = getattr(resource, "stop_left_ms", None)  # Releases before 0.4.0 lack it.
-    resource.stop_processes(left_ms() if left_ms else resource.pending_timeout_ms * 3 // 4)
+    resource.stop_processes(resource.stop_left_ms())
     if not protected:
         return  # The start was interrupted, so the snapshot may not be the server's own.
     with contextlib.suppress(OSError, RuntimeError):  # Without the stamp, the next start only makes a backup link.
@@ -161,9 +156,7 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
 def _link_as_previous(snapshot: Any) -> None:
     previous = snapshot.with_name(f"{snapshot.name}.previous")
     previous.unlink(missing_ok=True)
-    folder = snapshot.parent
-    is_guarded = hasattr(folder, "pinned")  # Releases before 0.5.0 have plain paths.
-    with folder.pinned(os.W_OK) if is_guarded else contextlib.nullcontext(folder) as pinned:
+    with snapshot.parent.pinned(os.W_OK) as pinned:
         # unguarded: the directory is pinned, and no link in it is followed
         os.link(f"{pinned}/{snapshot.name}", f"{pinned}/{previous.name}", follow_symlinks=False)
 
@@ -194,8 +187,7 @@ def _directives(path: Any, user: str, seen: set[Path] | None = None) -> Iterator
     if path is None or path in seen or len(seen) >= INCLUDES_MAX:
         return
     seen.add(path)
-    content = path.read_for(user) if hasattr(path, "read_for") else path.read_bytes()  # Releases before 0.5.0 lack it.
-    for line in content.decode(errors="replace").splitlines():
+    for line in path.read_for(user).decode(errors="replace").splitlines():
         try:
             name, first, *rest = shlex.split(line) if re.search(r"""\s["']""", line) else line.split()
         except ValueError:
@@ -262,17 +254,17 @@ def is_alive(resource: Any) -> bool:
         answer = _ping(resource, stream)
         if answer.startswith("-LOADING"):
             progress = re.findall(r"loading_loaded_perc:(\S+)", _ask(stream, "INFO", "persistence"))
-            return _report(resource, "loading", answer + "".join(f" ({percent}%)" for percent in progress))
+            return bool(resource.report_health("loading", answer + "".join(f" ({percent}%)" for percent in progress)))
         if answer.startswith(("+PONG", "-MISCONF")):
             _warn_of_settings(resource, _effective(stream))
     if answer.startswith("-BUSY"):
         remedy = "Wait for the script, or end it"
-        return _report(resource, "busy", f"{answer} {remedy}", limit_ms=resource.pending_timeout_ms)
+        return bool(resource.report_health("busy", f"{answer} {remedy}", limit_ms=resource.pending_timeout_ms))
     if answer.startswith("-ERR max number of clients"):
-        return _report(resource, "busy", f"{answer}. Close connections, or raise maxclients")
+        return bool(resource.report_health("busy", f"{answer}. Close connections, or raise maxclients"))
     if answer.startswith(LOCKED_OUT):
         remedy = "Set the properties Account and Password to a login that may run PING, INFO and CONFIG GET"
-        return _report(resource, "locked-out", f"{answer.rstrip('.')}. {remedy}")
+        return bool(resource.report_health("locked-out", f"{answer.rstrip('.')}. {remedy}"))
     if answer.startswith("-DENIED"):  # This is Redis's protected mode.
         remedy = "set ConfigFile to a file with 'requirepass PASSWORD', and restart the resource"
         resource.raise_warning("refuses", f"Redis refuses all clients because it has no password; {remedy}")
@@ -322,11 +314,6 @@ def _reply(stream: Any) -> str:
     if line.startswith("$") and line != "$-1":
         return str(stream.read(int(line[1:]) + 2)[:-2].decode(errors="replace"))
     return line
-
-
-def _report(resource: Any, state: str, answer: str, **limit: int) -> bool:
-    report = getattr(resource, "report_health", None)  # Releases before 0.4.0 lack it.
-    return bool(report(state, answer, **limit)) if report else state != "loading"
 
 
 looks_alive = is_alive

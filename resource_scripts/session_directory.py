@@ -51,7 +51,7 @@ def open(resource: Any) -> None:
 def online(resource: Any) -> None:
     """Start the server process that is defined below."""
     folder = resource.folder_on_disk(resource.Folder)
-    if hasattr(folder, "exposure") and (reason := folder.exposure()):  # Releases before 0.5.0 lack it.
+    if reason := folder.exposure():
         raise RuntimeError(f"the server runs as root, so it cannot use {folder}: {reason}. Choose a Folder of root")
     place = [resource.address_of_group(), resource.Port]
     resource.start_process([sys.executable, "-I", __file__, *place], folder=folder)
@@ -70,11 +70,9 @@ def is_alive(resource: Any) -> bool:
     with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
         connection.sendall(f"GET /sessions/%00 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n".encode())
         reply = connection.recv(4_096)
-    report = getattr(resource, "report_health", None)  # Releases before 0.4.0 lack it.
-    if report and reply.startswith(b"HTTP/1.0 401"):
-        return bool(
-            report("locked-out", f"HTTP status 401. Restore {path}, or restart the resource to use the new token")
-        )
+    if reply.startswith(b"HTTP/1.0 401"):
+        answer = f"HTTP status 401. Restore {path}, or restart the resource to use the new token"
+        return bool(resource.report_health("locked-out", answer))
     return reply.startswith(b"HTTP/1.0 404")
 
 

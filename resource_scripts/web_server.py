@@ -123,8 +123,7 @@ def _bind(address: str, port: int, *, any_address: bool = False) -> None:
 
 def offline(resource: Any) -> None:
     """Send SIGTERM to the server, and kill it if it does not exit."""
-    left_ms = getattr(resource, "stop_left_ms", lambda limit_ms: limit_ms)  # Releases before 0.4.0 lack it.
-    resource.stop_processes(left_ms(5_000))
+    resource.stop_processes(resource.stop_left_ms(5_000))
 
 
 def looks_alive(resource: Any) -> bool:
@@ -176,10 +175,8 @@ def _header(name: str) -> str:
 
 def _guarded(name: str) -> Any:
     """Return a path whose methods are safe for root. The import waits for the first file, to keep a failover short."""
-    try:
-        from clussvc.plugin.paths import GuardedPath
-    except ImportError:  # Releases before 0.5.0 lack it.
-        return None
+    from clussvc.plugin.paths import GuardedPath
+
     return GuardedPath(name)
 
 
@@ -199,7 +196,7 @@ def _handler(root: str, name: str) -> Any:
                 return self._text("")
             path = _guarded(self.translate_path(self.path))
             try:
-                return super().send_head() if path is None else self._content(path)
+                return self._content(path)
             except (OSError, ValueError):
                 self.send_error(404, "File not found")
                 return None

@@ -316,9 +316,8 @@ def test_there_is_no_import_cycle():
 
 
 def test_resource_scripts_import_only_the_standard_library():
-    """Scripts are copied to other machines, so they need only the public interface. One helper is optional."""
+    """Scripts are copied to other machines, so they need only the public interface."""
     for path in sorted((ROOT / "resource_scripts").glob("*.py")):
         for module in imports(path).at_run_time:
-            is_helper = module.startswith("clussvc.resources.types.needs")
-            optional = is_within(module, "clussvc.plugin") or (is_helper and "except ImportError" in path.read_text())
-            assert optional or module.partition(".")[0] in sys.stdlib_module_names, f"{path.name} imports {module}"
+            is_public = is_within(module, "clussvc.plugin")
+            assert is_public or module.partition(".")[0] in sys.stdlib_module_names, f"{path.name} imports {module}"
