@@ -115,7 +115,7 @@ class CountedDatabase(Database):
         """Also wait until the replicas alone form a read quorum. Until then, a promotion would wait for the primary."""
 
         def can_fail_over() -> bool:
-            found = self.cluster.query("res", f"{GROUP} Leader", on=nodes[0])
+            found = self.cluster.query("res", f"{GROUP} Primary", on=nodes[0])
             return bool(found) and found[0].get("read_quorum", 1) < len(found[0]["in_step"])
 
         super().wait_in_sync(*nodes)

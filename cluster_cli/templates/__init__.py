@@ -24,7 +24,6 @@ from typing import Any, Final, TypeVar
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
@@ -71,7 +70,7 @@ class TemplateValue:
     required_with: str = ""
     """Another value, as NAME or NAME=TEXT. This one must be given if and only if that one is, with that text."""
     former_default: str = ""
-    """The directory that was the default before functional level 4; see :mod:`cluster_cli.templates.former`."""
+    """The directory that was the default earlier; see :mod:`cluster_cli.templates.former`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,7 +128,7 @@ class Template:
     replaced_by: str = ""
     """The template to use instead. This one is kept for existing scripts."""
     reset_connections: bool = False
-    """Its addresses get ResetConnections=1 where the cluster's functional level allows that."""
+    """Its addresses get ResetConnections=1."""
 
     @property
     def variable_lists(self) -> dict[str, str]:
@@ -138,10 +137,8 @@ class Template:
         lists = {pattern: name for name, pattern in optional if name.casefold() in VARIABLE_LISTS}
         return {value: lists[f"{{{value}}}"] for value in self.values if f"{{{value}}}" in lists}
 
-    def resources_for(
-        self, group: str, given: Mapping[str, str], *, level: int = LEVEL_MAX, lists: Sequence[Assigned] = ()
-    ) -> list[Change]:
-        """Return the changes that fill the new group and create any additional groups, at this functional level.
+    def resources_for(self, group: str, given: Mapping[str, str], *, lists: Sequence[Assigned] = ()) -> list[Change]:
+        """Return the changes that fill the new group and create any additional groups.
 
         ``lists`` has those of the ``given`` values that came as separate items. Raises CommandFailed with all problems.
         """
@@ -157,7 +154,7 @@ class Template:
         parts = [one for part in self.resources for one in self._expanded(part, known)]
         created: list[Change] = []
         for one in parts:
-            resets = self.reset_connections and level >= 2 and one.part.type in (ADDRESS_KIND, "IPv6 Address")
+            resets = self.reset_connections and one.part.type in (ADDRESS_KIND, "IPv6 Address")
             texts = {**one.part.private, RESET_CONNECTIONS: 1} if resets else one.part.private
             private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
             private += _optional_properties(one, lists)

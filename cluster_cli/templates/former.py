@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
 
 from clussvc import api
 from clussvc.operations.jobs import run_job
 from cluster_cli.session import Session
 from cluster_cli.templates import Template
 
-NEW_DEFAULTS_LEVEL: Final = 4
-
 
 def with_former_defaults(session: Session, template: Template, group: str, given: Mapping[str, str]) -> dict[str, str]:
-    """Add each former default that a node uses, unless one uses the new default. Older nodes cannot be queried."""
+    """Add each former default that a node uses, unless one uses the new default."""
     values = dict(given)
     for name, value in template.values.items():
         if not value.former_default or given.get(name):
             continue
         former = value.former_default.replace("{group}", group)
         current = (value.default or "").replace("{group}", group)
-        if session.level < NEW_DEFAULTS_LEVEL:
-            values[name] = former
-        elif _in_use(session, template.resources[0].type, [former, current]) == {former}:
+        if _in_use(session, template.resources[0].type, [former, current]) == {former}:
             values[name] = former
             session.note(f"{group} uses the existing directory {former}. For another one, give {name}=.")
     return values

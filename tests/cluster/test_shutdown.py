@@ -64,7 +64,7 @@ def test_a_program_commits_while_it_stops_and_postgresql_shuts_down_cleanly():
         program.write_text(CLIENT)
         create = ("/create", f"/group:{GROUP}", "/type:Generic Application", "/priv", f"CommandLine=sh {program}")
         database.command("res", "Client", *create)
-        database.command("res", "Client", f"/adddep:{GROUP} Leader")
+        database.command("res", "Client", f"/adddep:{GROUP} Primary")
         database.command("res", "Client", "/online", "/wait:60")
         wait_until(Path(f"{program}.started").exists, "the program handles signals")
 

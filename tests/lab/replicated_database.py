@@ -17,6 +17,8 @@ GROUP: Final = "SQL"
 ADDRESS: Final = f"{NETWORK}.201"
 MOUNT_POINT: Final = "/run/sql"
 """Where each machine mounts its own data disk."""
+LOG: Final = "log=/run/sql-log/server.log"
+"""A value for the template, whose default is in a directory that the nodes share."""
 SETTLE_TIMEOUT_S: Final = 120.0
 FAULTS: Final = {
     "crash": "the primary's machine loses power",
@@ -67,9 +69,10 @@ class Database:
     def create(self, *values: str, settings: str = "", **properties: str) -> None:
         """Create the database, bring it online on NODE1, and create the clients' tables."""
         made = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}", *values
-        self.command("group", GROUP, "/create", "/template:postgresql-copies", *made)
+        self.command("group", GROUP, "/create", "/template:postgresql-ha", *made)
+        properties.setdefault("LogFile", "")  # The nodes share /var/log.
         properties |= {"Access": RULE, **({"Settings": settings} if settings else {})}
-        self.command("res", f"{GROUP} Copy", "/priv", *(f"{name}={value}" for name, value in properties.items()))
+        self.command("res", f"{GROUP} Replica", "/priv", *(f"{name}={value}" for name, value in properties.items()))
         self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60")
         self.create_tables()
 
@@ -132,7 +135,7 @@ class Database:
         """Wait until the primary is online and the Raft log lists exactly these nodes as in sync."""
 
         def matches() -> bool:
-            output: list[dict[str, object]] = self.cluster.query("res", f"{GROUP} Leader", on=self._member()) or [{}]
+            output: list[dict[str, object]] = self.cluster.query("res", f"{GROUP} Primary", on=self._member()) or [{}]
             return output[0].get("state") == "Online" and output[0].get("in_step") == sorted(
                 node.name for node in nodes
             )
@@ -145,7 +148,7 @@ class Database:
     def settle(self) -> None:
         """Clear the failure counts, and wait until all nodes are up and in sync."""
         self.cluster.wait_all_up()
-        for group in (GROUP, f"{GROUP} Copies"):
+        for group in (GROUP, f"{GROUP} Replicas"):
             self.command("group", group, "/clearfailures")
         self.wait_in_sync(*self.lab.nodes)
 

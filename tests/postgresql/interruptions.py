@@ -1,6 +1,6 @@
 """Runs ``cluster postgresql`` commands, and follows the operations that outlive them.
 
-A command can also run the steps itself, as below functional level 3, and crash after each recorded phase.
+A command can also run the steps itself, and crash after each recorded phase.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def replace(*args, real=Record.replace, **kwargs):
     real(*args, **kwargs)
 
 Record.replace = replace
-client.OPERATIONS_LEVEL = 99
+client.perform = lambda *args, real=client.perform, **kwargs: real(*args, **kwargs | {{"in_client": True}})
 runpy.run_module("cluster_cli.main", run_name="__main__")
 """
 

@@ -76,7 +76,7 @@ def test_the_backlog_reaches_the_archive_although_two_primaries_are_lost_in_turn
 
 def test_a_replica_catches_up_from_a_slow_archive_without_a_base_backup(database):
     primary, replica, _ = roles(database)
-    run(primary, "group", "stop", "SQL Copies", "--node", replica.name, "--force", "--wait")
+    run(primary, "group", "stop", "SQL Replicas", "--node", replica.name, "--force", "--wait")
     shell(replica, f"install -o postgres /dev/null {MOUNT_POINT}/data/only-here")
     names = fill_segments(primary, 24)
     await_archived(database, names)
@@ -84,7 +84,7 @@ def test_a_replica_catches_up_from_a_slow_archive_without_a_base_backup(database
     assert names[0] not in sql(primary, "select name from pg_ls_waldir()")
     (database.archive / "slow").touch()
 
-    run(primary, "group", "start", "SQL Copies", "--wait")
+    run(primary, "group", "start", "SQL Replicas", "--wait")
 
     await_result(replica, "select count(*) from commits where number = 3", "1")
     database.settle()

@@ -18,7 +18,7 @@ def site(directory):
 
 
 def warnings(site):
-    return site.lab[1].cluster("res", "SQL Copy").stderr
+    return site.lab[1].cluster("res", "SQL Replica").stderr
 
 
 def test_an_unusable_repository_changes_nothing(site):
@@ -82,14 +82,14 @@ def test_export_has_the_options_without_the_secrets(site):
 def test_a_failed_backup_is_reported_and_made_up(site):
     before = {each["label"] for each in site.do("backups")["backups"]}
     (site.repository / "backup/SQL").chmod(0o500)
-    site.command("res", "SQL Copy", "/priv", "BackupFullSchedule=every 5s")
+    site.command("res", "SQL Replica", "/priv", "BackupFullSchedule=every 5s")
     eventually(lambda: "full backup failed" in warnings(site), "the failure shows", timeout_s=30)
     assert before == {each["label"] for each in site.do("backups")["backups"]}
 
     (site.repository / "backup/SQL").chmod(0o750)
 
     eventually(lambda: "backup failed" not in warnings(site), "the warning ends", timeout_s=60)
-    site.command("res", "SQL Copy", "/priv", "BackupFullSchedule=@yearly")
+    site.command("res", "SQL Replica", "/priv", "BackupFullSchedule=@yearly")
     assert not before & {each["label"] for each in site.do("backups")["backups"]}, "the old backups have expired"
 
 
@@ -118,7 +118,7 @@ def test_the_next_primary_repeats_an_interrupted_command(site):
     site.wait_in_sync(*site.lab.nodes)
     former = site.primary
     hold.touch()
-    site.command("res", "SQL Copy", "/priv", "BackupIncrementalSchedule=every 2s")
+    site.command("res", "SQL Replica", "/priv", "BackupIncrementalSchedule=every 2s")
     eventually(lambda: not hold.exists(), "a backup has started", timeout_s=30)
 
     site.move(former)

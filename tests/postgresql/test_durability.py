@@ -56,7 +56,7 @@ def choose(database, *options):
 
 
 def status(database, on):
-    return (database.cluster.query("res", "SQL Leader", on=on) or [{}])[0]
+    return (database.cluster.query("res", "SQL Primary", on=on) or [{}])[0]
 
 
 def wait_out_of_sync(database, *nodes):
@@ -107,8 +107,8 @@ def test_a_slow_replica_delays_no_quorum_commit_and_is_promoted_only_with_proof_
         wait_until(lambda: "waits for 1 of these replicas" in str(status(database, slow).get("warnings")))
         assert "t|" == database.query(slow, f"select pg_is_in_recovery(), to_regclass('{table}')")
         if forced:
-            assert slow.cluster("res", "SQL Leader", f"/forceleader:{slow.name}").returncode
-            database.command("res", "SQL Leader", f"/forceleader:{slow.name}", "/yes")
+            assert slow.cluster("res", "SQL Primary", f"/forceleader:{slow.name}").returncode
+            database.command("res", "SQL Primary", f"/forceleader:{slow.name}", "/yes")
             database.wait_in_sync(slow)
     wait_out_of_sync(database, primary)
     database.command("node", fast.name, "/resume")
@@ -149,7 +149,7 @@ def test_blocked_commits_leave_connections_for_a_returning_replica(database):
         try:
             wait_for_result(database, primary, f"select ({count}) < 90 and exists (table pgbench_history)", "t")
         finally:
-            database.command("res", "SQL Leader", "/priv", "Strict=0")
+            database.command("res", "SQL Primary", "/priv", "Strict=0")
         assert 0 < process.communicate(timeout=60)[0].count("acknowledged") < 90
 
 
@@ -182,7 +182,7 @@ def test_excluded_nodes_leave_the_synchronous_set(database):
     primary, one, other = choose(database, "--all")
     configure = "postgresql", "configure-node", "SQL"
     assert "Move the group" in refusal(database, *configure, primary.name, "--never-promoted")
-    assert "no node 'node9'" in refusal(database, "res", "SQL Copy", "/priv", "NeverPromoted=NODE9")
+    assert "no node 'node9'" in refusal(database, "res", "SQL Replica", "/priv", "NeverPromoted=NODE9")
     run(database, "configure-node", other.name, "--never-promoted", "--dry-run")
     run(database, "configure-node", one.name.lower(), "--never-synchronous", "--force")
     wait_out_of_sync(database, one)
@@ -190,12 +190,12 @@ def test_excluded_nodes_leave_the_synchronous_set(database):
     assert "all in-sync replicas\n" in shown and "never synchronous" in shown and "never promoted" not in shown
     wait_until(lambda: "out of sync" not in primary.cluster("/health").stdout)
     assert "no replica that can take over" in refusal(database, *configure, other.name, "--never-promoted")
-    database.command("res", "SQL Leader", f"/removeowner:{other.name}")
+    database.command("res", "SQL Primary", f"/removeowner:{other.name}")
     wait_out_of_sync(database, one, other)
     wait_for_result(database, primary, "show synchronous_standby_names", "")
 
     run(database, "configure-node", one.name, "--synchronous", "--never-promoted")
-    database.command("res", "SQL Leader", f"/addowner:{other.name}")
+    database.command("res", "SQL Primary", f"/addowner:{other.name}")
     wait_out_of_sync(database, one)
     assert "is never promoted" in refusal(database, "group", "SQL", f"/moveto:{one.name}")
     run(database, "configure-node", one.name, "--promotable")
@@ -221,7 +221,9 @@ def test_a_delayed_replica_keeps_its_delay_through_a_switchover(database):
 
 def test_a_blocked_replay_lowers_the_rank_and_does_not_hold_up_a_promotion(database):
     primary, blocked, other = choose(database, "--all")
-    database.command("res", "SQL Copy", "/priv", "Settings=max_standby_streaming_delay=-1,max_standby_archive_delay=-1")
+    database.command(
+        "res", "SQL Replica", "/priv", "Settings=max_standby_streaming_delay=-1,max_standby_archive_delay=-1"
+    )
     wait_for_result(database, blocked, "show max_standby_streaming_delay", "-1")
 
     def ranks_lower():

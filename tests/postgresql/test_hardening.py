@@ -44,7 +44,7 @@ def output(site, *words):
 
 def test_each_setting_that_voids_durability_is_named(site):
     site.sql("alter database postgres set synchronous_commit = off; alter role postgres set synchronous_commit = local")
-    change = site.primary.cluster("res", "SQL Copy", "/priv", "Settings=full_page_writes=off")
+    change = site.primary.cluster("res", "SQL Replica", "/priv", "Settings=full_page_writes=off")
     assert "damaged pages" in " ".join((change.stdout + change.stderr).split())
 
     wait_until(lambda: len(site.do("durability")["exceptions"]) == 3, "three settings are named", limit_s=60)
@@ -54,7 +54,7 @@ def test_each_setting_that_voids_durability_is_named(site):
         assert "loses no acknowledged" not in shown
 
     site.sql("alter database postgres reset all; alter role postgres reset all")
-    site.run("res", "SQL Copy", "/priv", "Settings=full_page_writes=on")
+    site.run("res", "SQL Replica", "/priv", "Settings=full_page_writes=on")
     wait_until(lambda: not site.do("durability")["exceptions"], "the warnings end", limit_s=60)
 
 

@@ -26,7 +26,7 @@ def created(directory):
         database = Database(lab)
         database.cluster.form("auto")
         database.create()
-        database.command("res", "SQL Leader", "/priv", "Strict=0")  # Some faults leave no replica.
+        database.command("res", "SQL Primary", "/priv", "Strict=0")  # Some faults leave no replica.
         yield database
 
 

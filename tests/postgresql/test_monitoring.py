@@ -129,7 +129,7 @@ def test_a_replica_that_hangs_fails_its_health_check(database):
 def test_a_delayed_replica_is_healthy_and_serves_no_readers(database):
     database.settle()
     database.command("group", "SQL Read", "/moveto:NODE3", "/wait:60")
-    database.command("res", "SQL Copy", "/priv", "Delays=NODE3=3600")
+    database.command("res", "SQL Replica", "/priv", "Delays=NODE3=3600")
     database.wait_in_sync(*database.lab.nodes[:2])
     wait_until(lambda: answer(database, 3, "replica") == 503, "the check fails")
     wait_until(lambda: read(database, "show primary_slot_name") not in ("", "clussvc_node3"), "the readers have left")
@@ -138,7 +138,7 @@ def test_a_delayed_replica_is_healthy_and_serves_no_readers(database):
 
 
 def test_the_progress_of_a_clone_is_shown_on_other_nodes(database):
-    database.command("res", "SQL Copy", "/priv", "CloneRateMB=1")
+    database.command("res", "SQL Replica", "/priv", "CloneRateMB=1")
     cluster(database, "postgresql", "reinit", "SQL", "NODE2", "--force", "--no-wait")
     wait_until(lambda: server(database, 2)["clone_percent"], "the clone has made progress")
     assert "NODE2 cloning " in cluster(database, "status")

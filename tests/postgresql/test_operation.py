@@ -51,7 +51,7 @@ def database(grown):
 
 
 def preview(database, value):
-    done = database.lab[1].cluster("res", "SQL Copy", "/priv", value, "/whatif")
+    done = database.lab[1].cluster("res", "SQL Replica", "/priv", value, "/whatif")
     return done.stdout + done.stderr
 
 
@@ -63,12 +63,12 @@ def restart(database):
 def test_settings_are_applied_to_replicas_before_the_primary(database):
     primary, *replicas = roles(database)
     for value in ("Settings=work_mem=lots", "Access=host shop shop 10.0.0.0/8 scram-sha256"):
-        refused = primary.cluster("res", "SQL Copy", "/priv", value)
+        refused = primary.cluster("res", "SQL Replica", "/priv", value)
         assert refused.returncode and "invalid" in refused.stderr, refused
 
     assert "applies Settings now" in preview(database, "Settings=work_mem=9MB")
     assert "/srv/typo/data does not exist on NODE" in preview(database, "Folder=/srv/typo")
-    raised = primary.cluster("res", "SQL Copy", "/priv", "Settings=max_connections=120,work_mem=9MB").stderr
+    raised = primary.cluster("res", "SQL Replica", "/priv", "Settings=max_connections=120,work_mem=9MB").stderr
     assert "to apply max_connections. The primary then needs a switchover" in raised
     wait_for_result(database, database.lab.nodes, "show work_mem", "9MB")
     wait_for_result(database, replicas, "show max_connections", "120")
@@ -79,7 +79,7 @@ def test_settings_are_applied_to_replicas_before_the_primary(database):
     wait_for_result(database, database.lab.nodes, "show max_connections", "120")
 
     # A replica cannot run with a lower limit than the primary.
-    lowered = primary.cluster("res", "SQL Copy", "/priv", "Settings=max_connections=90,work_mem=8MB").stderr
+    lowered = primary.cluster("res", "SQL Replica", "/priv", "Settings=max_connections=90,work_mem=8MB").stderr
     assert "Lowering max_connections needs a restart of the primary" in lowered
     wait_for_result(database, database.lab.nodes, "show work_mem", "8MB")
     wait_for_status(database, "a switchover cannot lower max_connections")
@@ -96,7 +96,7 @@ def test_replicas_follow_a_changed_leader_address_without_a_restart(database):
     source = "select sender_host, pg_postmaster_start_time() from pg_stat_wal_receiver where status = 'streaming'"
     started = {node: answer(database, node, "select pg_postmaster_start_time()") for node in replicas}
     for address in (primary.address, ADDRESS):
-        database.command("res", "SQL Copy", "/priv", f"LeaderAddress={address}")
+        database.command("res", "SQL Replica", "/priv", f"LeaderAddress={address}")
         for node in replicas:
             wait_for_result(database, [node], source, f"{address}|{started[node]}")
 
@@ -118,7 +118,7 @@ def test_a_rolling_restart_switches_over_and_loses_no_commit(database):
     database.query(primary, "create table restarted as select 5")
     rewinds = [node.log.read_text().count("are rewound") for node in database.lab.nodes]
 
-    output = database.command("group", "SQL Copies", "/restart")
+    output = database.command("group", "SQL Replicas", "/restart")
 
     assert output.rindex("Restarting") > output.index(f"Moving resource group 'SQL' away from {primary.name}")
     assert not {answer(database, node, started) for node in database.lab.nodes} & set(before)
@@ -135,7 +135,7 @@ def test_a_diverged_former_primary_that_is_restarted_before_its_rewind_rejoins(d
     groups(database, "/offline", "SQL")
     groups(database, "/online", replica_group(database, forced))
     histories = primary.run("sh", "-c", f"ls {DATA}/pg_wal/*.history").stdout
-    database.command("res", "SQL Leader", f"/forceleader:{forced.name}", "/yes")
+    database.command("res", "SQL Primary", f"/forceleader:{forced.name}", "/yes")
     groups(database, "/online", "SQL")
     wait_until(lambda: primary.run("sh", "-c", f"ls {DATA}/pg_wal/*.history").stdout != histories, "it has the history")
 
@@ -169,7 +169,7 @@ def test_stalled_replicas_degrade_the_health_and_lose_their_readers(database):
     primary, replica, other = roles(database)
     since = stamp(time.time_ns() // 1_000_000)
     database.command("/priv", f"MetricsPort={METRICS_PORT}")
-    database.command("res", "SQL Leader", "/priv", "Strict=0")
+    database.command("res", "SQL Primary", "/priv", "Strict=0")
     database.command("group", "SQL Read", f"/online:{replica.name}", "/wait:60")
     wait_until(lambda: metric(database.lab, other, "sync_replicas") == 2, "the metrics show both replicas")
     database.query(primary, "create table stalled as select 1 as n")
@@ -190,7 +190,7 @@ def test_stalled_replicas_degrade_the_health_and_lose_their_readers(database):
             assert metric(database.lab, other, "replica_lag_bytes", node=node.name) > 0
             assert metric(database.lab, other, "replica_lag_seconds", node=node.name) <= time.monotonic() - frozen_s
         events = partial(database.command, "events", "/object:SQL", f"/since:{since}")
-        assert re.search("WARN.*Out of sync with SQL Leader.*No replica is left", events())
+        assert re.search("WARN.*Out of sync with SQL Primary.*No replica is left", events())
         wait_until(lambda: events().count("It cannot be promoted until") == 2, "the history has both causes")
     database.settle()
     database.cluster.wait_caught_up()
@@ -232,13 +232,13 @@ def test_an_unused_replication_slot_is_reported(database):
 
 
 def test_asynchronous_commits_do_not_wait_for_replicas(database):
-    database.command("res", "SQL Leader", "/priv", "Asynchronous=1")
+    database.command("res", "SQL Primary", "/priv", "Asynchronous=1")
     restart(database)
     wait_for_status(database, "commits wait for no replica")
     wait_for_result(
         database, [database.primary], "select string_agg(sync_state, ' ') from pg_stat_replication", "async async"
     )
-    database.command("res", "SQL Leader", "/priv", "Asynchronous=0")
+    database.command("res", "SQL Primary", "/priv", "Asynchronous=0")
     database.settle()
     assert database.run_fault("move").lost == 0, "a planned move must lose nothing"
 
@@ -265,8 +265,8 @@ def test_a_replica_follows_across_a_skipped_timeline(database):
     groups(database, "/offline", "SQL")
     copied = behind.log.read_text().count("taking a base backup")
 
-    database.command("res", "SQL Leader", f"/forceleader:{forced.name}", "/yes")
-    groups(database, "/online", "SQL Copies", "SQL")
+    database.command("res", "SQL Primary", f"/forceleader:{forced.name}", "/yes")
+    groups(database, "/online", "SQL Replicas", "SQL")
     database.settle()
 
     assert forced is database.primary
@@ -285,7 +285,7 @@ def test_a_point_in_time_recovery_survives_a_move(database):
     insert(database, 11, 20)
     database.query(primary, "select pg_create_restore_point('good')")
     database.query(primary, "delete from rows")
-    groups(database, "/offline", "SQL", "SQL Copies")
+    groups(database, "/offline", "SQL", "SQL Replicas")
     restore = f"""
         mv {DATA}/pg_wal {MOUNT_POINT}/archive; find {DATA} -mindepth 1 -delete; mv {MOUNT_POINT}/backup/* {DATA}
         cd {DATA}
@@ -294,11 +294,11 @@ def test_a_point_in_time_recovery_survives_a_move(database):
     """
     as_postgres(primary, "sh", "-ec", restore)
 
-    groups(database, "/online", "SQL Copies")
+    groups(database, "/online", "SQL Replicas")
     database.lab[1].cluster("group", "SQL", f"/online:{primary.name}", "/wait:0")
     wait_for_status(database, "is a restored backup and waits for confirmation")
-    assert "add /yes" in primary.cluster("res", "SQL Leader", f"/forceleader:{primary.name}").stderr
-    database.command("res", "SQL Leader", f"/forceleader:{primary.name}", "/yes")
+    assert "add /yes" in primary.cluster("res", "SQL Primary", f"/forceleader:{primary.name}").stderr
+    database.command("res", "SQL Primary", f"/forceleader:{primary.name}", "/yes")
     database.settle()
     insert(database, 21, 30)
     database.move(primary)

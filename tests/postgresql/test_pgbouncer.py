@@ -73,7 +73,7 @@ def pooled(directory, files):
                 f"--secret-file=Password={files}/password",
             )
             cluster(database, "resource", "create", "SQL Pooler", "--group=SQL", "--type=PgBouncer Control", *values)
-            cluster(database, "resource", "add-dependency", "SQL Pooler", "SQL Leader")
+            cluster(database, "resource", "add-dependency", "SQL Pooler", "SQL Primary")
             cluster(database, "resource", "start", "SQL Pooler")
             yield database
 

@@ -54,7 +54,7 @@ def test_programs_of_another_major_version_are_refused(database):
     (programs / "postgres").write_text("#!/bin/sh\necho 'postgres (PostgreSQL) 99.1'")
     (programs / "postgres").chmod(0o755)
     assert "PostgreSQL 99" in run(
-        database.primary, "resource", "set", "SQL Copy", f"ProgramFolder={programs}", status=1
+        database.primary, "resource", "set", "SQL Replica", f"ProgramFolder={programs}", status=1
     )
 
 
@@ -68,12 +68,12 @@ def test_a_rewind_keeps_the_files_of_the_node(database):
 
 def test_a_replica_that_lacks_wal_is_replaced_even_without_room_for_two_copies(database):
     primary, replica, _ = roles(database)
-    run(primary, "group", "stop", "SQL Copies", "--node", replica.name, "--force", "--wait")
+    run(primary, "group", "stop", "SQL Replicas", "--node", replica.name, "--force", "--wait")
     fill_segments(primary, 24)
     sql(primary, "checkpoint")
     shell(replica, f"fallocate -l $(($(df -B1 --output=avail {DATA} | tail -1) - 25000000)) {MOUNT_POINT}/ballast")
 
-    run(primary, "group", "start", "SQL Copies", "--wait")
+    run(primary, "group", "start", "SQL Replicas", "--wait")
 
     assert_whole(database, replica)
     shell(replica, f"rm {MOUNT_POINT}/ballast")
@@ -83,13 +83,13 @@ def test_a_replica_that_lacks_wal_is_replaced_even_without_room_for_two_copies(d
 def test_a_replica_keeps_its_data_while_a_new_copy_would_not_fit(database):
     primary, replica, _ = roles(database)
     inode = replica.run("stat", "-c%i", DATA).stdout
-    run(primary, "group", "stop", "SQL Copies", "--node", replica.name, "--force", "--wait")
+    run(primary, "group", "stop", "SQL Replicas", "--node", replica.name, "--force", "--wait")
     shell(primary, f"truncate -s 1G {DATA}/large; chown postgres {DATA}/large")
     fill_segments(primary, 24)
     sql(primary, "checkpoint")
     shell(replica, f"fallocate -l 24M {MOUNT_POINT}/ballast1")
     shell(replica, f"fallocate -l $(($(df -B1 --output=avail {DATA} | tail -1) - 2000000)) {MOUNT_POINT}/ballast2")
-    run(primary, "group", "start", "SQL Copies", "--wait")
+    run(primary, "group", "start", "SQL Replicas", "--wait")
 
     wait_until(lambda: "no room for more WAL" in replica.log.read_text(), "the full disk is reported")
     shell(replica, f"rm {MOUNT_POINT}/ballast1")
@@ -143,7 +143,7 @@ def test_a_replica_is_built_from_a_backup_at_a_limited_rate_with_progress(databa
     database.settle()
     primary, replica, _ = roles(database)
     size_mb = int(sql(primary, "select (sum(pg_database_size(oid)) / 2^20)::int from pg_database"))
-    run(primary, "resource", "set", "SQL Copy", "CloneFrom=backup", "CloneRateMB=2")
+    run(primary, "resource", "set", "SQL Replica", "CloneFrom=backup", "CloneRateMB=2")
     started_s = time.monotonic()
 
     run(primary, "postgresql", "reinit", "SQL", replica.name, "--force", "--no-wait")
@@ -157,7 +157,7 @@ def test_a_replica_is_built_from_a_backup_at_a_limited_rate_with_progress(databa
 
 def test_a_stalled_rebuild_causes_a_warning_until_it_continues(database):
     primary, replica, _ = roles(database)
-    run(primary, "resource", "set", "SQL Copy", "CloneFrom=primary", "CloneRateMB=2")
+    run(primary, "resource", "set", "SQL Replica", "CloneFrom=primary", "CloneRateMB=2")
     run(primary, "postgresql", "reinit", "SQL", replica.name, "--force", "--no-wait")
 
     def copying():
@@ -186,7 +186,7 @@ def test_nodes_verify_each_other_with_tls(database):
 
     def use(name, status=0):
         files = f"TlsCertificate={keys}/{name}.crt", f"TlsKey={keys}/{name}.key", f"TlsAuthority={keys}/ca.crt"
-        return run(primary, "resource", "set", "SQL Copy", *files, status=status)
+        return run(primary, "resource", "set", "SQL Replica", *files, status=status)
 
     assert f"valid for {ADDRESS}" in use("wrong", status=1)
     shell(lacking := roles(database)[2], f"mount -t tmpfs none {keys}")

@@ -35,7 +35,7 @@ def wait_ready(database):
 
 
 def warnings(database):
-    return str(database.cluster.query("res", "SQL Copy", on=database.primary))
+    return str(database.cluster.query("res", "SQL Replica", on=database.primary))
 
 
 @contextmanager
@@ -55,7 +55,7 @@ def subscriber(database):
 
 
 def test_pg_receivewal_has_no_gap(database, tmp_path):
-    database.command("res", "SQL Copy", "/priv", f"Access={RULE},host replication all {NETWORK}.0/{PREFIX} trust")
+    database.command("res", "SQL Replica", "/priv", f"Access={RULE},host replication all {NETWORK}.0/{PREFIX} trust")
     for name in ("x'; select 1", "clussvc_node1"):
         assert "PhysicalSlots has" in refusal(database, "postgresql", "slot-create", "SQL", name)
     run(database, "slot-create", "archive")
@@ -93,7 +93,7 @@ def test_pg_receivewal_has_no_gap(database, tmp_path):
 @pytest.mark.skipif(HAS_FAILOVER_SLOTS, reason="needs a version before 17")
 def test_logical_slots_are_refused_before_version_17(database):
     assert "only from version 17" in refusal(database, "postgresql", "slot-sync", "SQL", "on")
-    database.command("res", "SQL Copy", "/priv", "LogicalSlots=1")
+    database.command("res", "SQL Replica", "/priv", "LogicalSlots=1")
     wait_until(lambda: "before PostgreSQL 17" in warnings(database))
     assert 0 == database.run_fault("move").lost
 

@@ -99,7 +99,7 @@ def test_the_data_survive_a_clone_a_rewind_and_a_restore(database):
 
     replica = next(node for node in database.lab.nodes if node is not database.primary)
     for source in ("primary", "backup"):
-        run(first, "resource", "set", "SQL Copy", f"CloneFrom={source}")
+        run(first, "resource", "set", "SQL Replica", f"CloneFrom={source}")
         run(first, "postgresql", "reinit", "SQL", replica.name, "--force")
         await_contents(replica, expected)
     assert "replaced by the newest backup" in run(first, "events")

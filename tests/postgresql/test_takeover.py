@@ -52,10 +52,10 @@ def test_a_replica_without_its_volume_is_no_target_and_is_rebuilt_only_on_reques
     await_status(primary, f"had its data on the mount {MOUNT_POINT}")
     assert "data" not in shell(replica, f"ls {MOUNT_POINT}").split()
 
-    run(primary, "resource", "set", "SQL Copy", f"RequiredMounts={MOUNT_POINT}")
+    run(primary, "resource", "set", "SQL Replica", f"RequiredMounts={MOUNT_POINT}")
     assert "is not mounted (RequiredMounts)" in run(primary, "validate", "SQL", status=1)
-    run(primary, "resource", "set", "SQL Copy", "RequiredMounts=")
-    run(primary, "replica", "rebuild", "SQL Copies", replica.name, "--force")
+    run(primary, "resource", "set", "SQL Replica", "RequiredMounts=")
+    run(primary, "replica", "rebuild", "SQL Replicas", replica.name, "--force")
     database.settle()
 
 
@@ -71,7 +71,7 @@ def test_another_replica_takes_over_from_one_whose_replay_stands_still(database)
     sql(primary, "create table last as select 7")
     primary.crash()
     await_status(replicas[0], "the promotion waits")
-    owner = database.cluster.query("res", "SQL Leader", on=replicas[0])[0]["node"]
+    owner = database.cluster.query("res", "SQL Primary", on=replicas[0])[0]["node"]
     slow, fast = sorted(replicas, key=lambda node: node.name != owner)
 
     shell(fast, f"kill -CONT {startup[fast.name]}")

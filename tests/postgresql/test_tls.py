@@ -120,7 +120,7 @@ def test_settings_replace_the_certificate_or_turn_tls_off(database):
     shell(primary, f"cd {keys}; {request}; chown postgres *")
 
     def use(*settings):
-        run(primary, "resource", "set", "SQL Copy", f"Settings={','.join(settings)}")
+        run(primary, "resource", "set", "SQL Replica", f"Settings={','.join(settings)}")
 
     def reconnect(expected):
         sql(primary, "select pg_terminate_backend(pid, 10000) from pg_stat_replication")

@@ -67,14 +67,14 @@ def site(directory, shared):
 
 
 def create(site, group, values, *properties):
-    site.command("group", group, "/create", "/template:postgresql-copies", *values)
-    site.command("group", f"{group} Copies", "/offline", "/wait:60")
-    site.command("res", f"{group} Copy", "/priv", f"Access={RULE}", *properties)
-    site.lab[1].cluster("group", "start", f"{group} Copies", "--no-wait")
+    site.command("group", group, "/create", "/template:postgresql-ha", *values)
+    site.command("group", f"{group} Replicas", "/offline", "/wait:60")
+    site.command("res", f"{group} Replica", "/priv", f"Access={RULE}", "LogFile=", *properties)
+    site.lab[1].cluster("group", "start", f"{group} Replicas", "--no-wait")
     site.command("group", group, "/online:NODE1", "/wait:60")
 
     def in_sync():
-        return len(site.cluster.query("res", f"{group} Leader", on=site.lab[1])[0]["in_step"]) == 3
+        return len(site.cluster.query("res", f"{group} Primary", on=site.lab[1])[0]["in_step"]) == 3
 
     wait_until(in_sync, "all nodes are in sync")
 
@@ -215,11 +215,11 @@ def test_a_start_of_the_old_version_without_the_node_that_was_upgraded_is_respec
     other, third = (node for node in database.lab.nodes if node is not primary)
     assert run_one_step(other, *upgrade) and run_one_step(other, *upgrade)
     assert "18" == shell(primary, f"cat {MOUNT_POINT}/data/PG_VERSION")
-    database.command("res", "SQL Copy", "/priv", "ProgramFolder=")
-    database.command("res", "SQL Leader", f"/forceleader:{other.name}", "/yes")
-    for group in ("SQL Copies", "SQL"):
+    database.command("res", "SQL Replica", "/priv", "ProgramFolder=")
+    database.command("res", "SQL Primary", f"/forceleader:{other.name}", "/yes")
+    for group in ("SQL Replicas", "SQL"):
         database.command("group", group, f"/online:{other.name}", "/wait:60")
-    database.command("group", "SQL Copies", f"/online:{third.name}", "/wait:60")  # Commits need a replica.
+    database.command("group", "SQL Replicas", f"/online:{third.name}", "/wait:60")  # Commits need a replica.
     sql(database, "insert into commits values (7)")
 
     assert "the upgrade cannot continue" in run(other, *upgrade, status=1)
@@ -285,7 +285,7 @@ def test_commits_between_two_attempts_survive_and_a_replica_has_the_way_back(dat
     sql(database, "create unlogged table cache as select 7 n; comment on table cache is 'clussvc: disposable'")
     assert run_one_step(one, *upgrade)
     assert (first.directory / "sql/upgrading.done").exists()
-    database.command("group", "SQL Copies", "/online", "/wait:60")
+    database.command("group", "SQL Replicas", "/online", "/wait:60")
     database.command("group", "SQL", f"/online:{first.name}", "/wait:60")
     sql(database, "insert into orders values (101)")
     database.settle()

@@ -9,7 +9,7 @@ from cluster_cli.lab.lab import eventually, signal_all
 from cluster_cli.lab.routed import RoutedLab
 from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS
-from tests.lab.replicated_database import GROUP, MOUNT_POINT, Database
+from tests.lab.replicated_database import GROUP, LOG, MOUNT_POINT, Database
 
 pytestmark = pytest.mark.skipif(not (PROGRAMS / "postgres").exists(), reason="needs PostgreSQL")
 
@@ -20,8 +20,8 @@ def created(directory):
         Cluster(lab).form("loopback")
         database = Database(lab)
         database.address = ",".join(node.address for node in lab.nodes)
-        database.command("group", GROUP, "/create", "/template:postgresql-copies", f"folder={MOUNT_POINT}")
-        database.command("res", f"{GROUP} Copy", "/priv", "Access=host all postgres 10.77.0.0/16 trust")
+        database.command("group", GROUP, "/create", "/template:postgresql-ha", f"folder={MOUNT_POINT}", LOG)
+        database.command("res", f"{GROUP} Replica", "/priv", "Access=host all postgres 10.77.0.0/16 trust")
         database.command("group", GROUP, "/online:NODE1", "/wait:60")
         database.create_tables()
         yield database
@@ -120,10 +120,10 @@ def test_quorum_commit_with_tls_survives_a_crash(database):
     )
     assert not made.returncode, made.stderr
     tls = (f"TlsCertificate={files}/crt", f"TlsKey={files}/key", f"TlsAuthority={files}/crt")
-    refused = database.lab[1].cluster("res", f"{GROUP} Copy", "/priv", *tls)
+    refused = database.lab[1].cluster("res", f"{GROUP} Replica", "/priv", *tls)
     assert refused.returncode and "needs TlsServerName" in " ".join(refused.stderr.split())
-    database.command("res", f"{GROUP} Copy", "/priv", *tls, "TlsServerName=sql.test")
-    database.command("res", f"{GROUP} Leader", "/priv", "SynchronousCount=1")
+    database.command("res", f"{GROUP} Replica", "/priv", *tls, "TlsServerName=sql.test")
+    database.command("res", f"{GROUP} Primary", "/priv", "SynchronousCount=1")
     encrypted = (
         "select count(*) from pg_stat_replication join pg_stat_ssl using (pid) where ssl and sync_state = 'quorum'"
     )

@@ -134,8 +134,8 @@ class Commits:
         self.database = Database(cluster.lab)
         self.database.create()
         run_query(self.database.primary, MOUNT_POINT, "create role root superuser login")
-        never_give_up(cluster, GROUP, f"{GROUP} Leader")
-        never_give_up(cluster, f"{GROUP} Copies", f"{GROUP} Copy")
+        never_give_up(cluster, GROUP, f"{GROUP} Primary")
+        never_give_up(cluster, f"{GROUP} Replicas", f"{GROUP} Replica")
         cluster.command("group", GROUP, "/prop", f"FailoverDelay={delay_s}")
         self.database.wait_in_sync(*cluster.lab.nodes)
         self._commits: list[Commit] = []

@@ -87,9 +87,9 @@ def _resources(
     from cluster_cli import templates
     from cluster_cli.templates import former
 
-    template, level = templates.find(template_name), session.level
+    template = templates.find(template_name)
     given = former.with_former_defaults(session, template, name, given)
-    changes = template.resources_for(name, given, level=level, lists=lists)
+    changes = template.resources_for(name, given, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
     return templates.with_mirror(session, changes, given)

@@ -14,7 +14,7 @@ def test_a_database_needs_its_default_port_and_its_floating_address(tmp_path):
     access, socket = FakeAccess(), tmp_path / "admin.sock"
     with AdminServer(access, str(socket)):
         done = run_cli(
-            socket, ("group", "SQL", "/create", "/template:postgresql-copies", "address=10.77.0.9/24", "password=x")
+            socket, ("group", "SQL", "/create", "/template:postgresql-ha", "address=10.77.0.9/24", "password=x")
         )
     assert done.returncode == 0, done.stdout + done.stderr
     config = access.config()

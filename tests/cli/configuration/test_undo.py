@@ -53,7 +53,7 @@ def test_every_kind_of_change_is_undone_exactly(shop):
         "group WEB /setowners:NODE2,NODE1",
         "group WEB /rename:SHOP",
         "group SPARE /delete",
-        "group SQL /create /template:postgresql-copies address=10.0.0.60/24",
+        "group SQL /create /template:postgresql-ha address=10.0.0.60/24",
         "node NODE2 /priv Site=north",
         'network "Cluster Network 1" /rename:LAN',
         "fence IPMI /create /node:NODE2 /agent:fence_ipmilan /priv ip=10.0.0.9",

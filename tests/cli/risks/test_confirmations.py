@@ -139,15 +139,15 @@ def test_a_wait_fails_if_the_group_ends_on_its_old_node(running, monkeypatch, li
 
 
 def test_the_hold_of_a_primary_covers_its_replicas_without_shortening_theirs(running):
-    running("group SQL /create /template:postgresql-copies address=10.0.0.60/24")
-    replicas = f"group/{running.group('SQL Copies').id}"
+    running("group SQL /create /template:postgresql-ha address=10.0.0.60/24")
+    replicas = f"group/{running.group('SQL Replicas').id}"
 
     running("group SQL /hold:1h")
     assert replicas in running.access.config().holds
     running("group SQL /hold:off")
     assert not running.access.config().holds
 
-    running('group "SQL Copies" /hold:4h', "group SQL /hold:1h", "group SQL /hold:off")
+    running('group "SQL Replicas" /hold:4h', "group SQL /hold:1h", "group SQL /hold:off")
     assert [replicas] == [*running.access.config().holds]
 
 

@@ -8,10 +8,8 @@ import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_aliases
 from clussvc.admin.server import AdminServer
-from clussvc.api.requests import plain
 from clussvc.model.aliases import ALIASES, resolve_alias
 from clussvc.resources.types.catalogue import BUILT_IN, TypeCatalogue
-from cluster_cli import templates
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 
@@ -107,21 +105,6 @@ def test_an_export_has_aliases_unless_a_type_has_that_name(access, cluster):
     assert "PostgreSQL Leader" not in json.dumps(exported) and changes_to(config, exported, prune=True) == []
     taken = replace(config, types={**config.types, "postgresql primary": config.types["postgresql leader"]})
     assert "PostgreSQL Primary" not in json.dumps(with_aliases(taken, stored))
-
-
-def test_the_replaced_template_is_not_offered_and_differs_only_in_its_names_and_the_log(cluster):
-    values = {"address": "192.0.2.50/24", "read": "192.0.2.51/24", "password": "secret"}
-    old, new = (templates.find(name).resources_for("DB", values) for name in ("postgresql-copies", "postgresql-ha"))
-    replica = next(change for change in new if change.args[:1] == ("DB Replica",))
-    assert "LogFile" == replica.argument("private").pop().name
-    renamed = json.dumps(plain(old))
-    for before, after in (("Copies", "Replicas"), ("Copy", "Replica"), ("Leader", "Primary")):
-        assert f'"DB {before}"' in renamed
-        renamed = renamed.replace(f'"DB {before}"', f'"DB {after}"')
-
-    assert renamed == json.dumps(plain(new))
-    listed = cluster("template", "list")
-    assert "postgresql-ha" in listed and "postgresql-copies" not in listed
 
 
 def test_the_cluster_exe_syntax_shows_the_stored_names(cluster):

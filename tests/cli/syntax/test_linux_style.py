@@ -527,15 +527,15 @@ def test_a_group_is_deleted_with_its_resources_but_a_running_one_needs_force(run
 
 
 def test_a_parallel_group_is_deleted_after_its_instances(run, access):
-    run("group create SQL --template postgresql-copies address=10.0.0.60/24")
+    run("group create SQL --template postgresql-ha address=10.0.0.60/24")
     run("group start --all")
-    assert "each node has its own instance of SQL Copies" in run("node drain NODE1 --dry-run").stdout
-    assert "also delete group 'SQL Copies'" in run("group delete SQL --force").stderr
-    assert "once its instances have stopped" in run("group delete 'SQL Copies' --dry-run").stderr
+    assert "each node has its own instance of SQL Replicas" in run("node drain NODE1 --dry-run").stdout
+    assert "also delete group 'SQL Replicas'" in run("group delete SQL --force").stderr
+    assert "once its instances have stopped" in run("group delete 'SQL Replicas' --dry-run").stderr
 
-    assert 0 == run("group delete 'SQL Copies' --force").exit_code
+    assert 0 == run("group delete 'SQL Replicas' --force").exit_code
 
-    assert not [each for each in access.config().groups.values() if each.name.startswith("SQL Copies")]
+    assert not [each for each in access.config().groups.values() if each.name.startswith("SQL Replicas")]
 
 
 def test_followed_events_look_like_listed_ones(run, monkeypatch):

@@ -41,7 +41,7 @@ def grown_database(directory):
         create_manually(lab[3], "strange")
         database.cluster.create(LONG_LEASE)
         database.create("new=0", f"read={READERS}/24")
-        database.command("res", "SQL Copy", "/priv", f"KeepMB={KEEP_MB}")
+        database.command("res", "SQL Replica", "/priv", f"KeepMB={KEEP_MB}")
         for node, token in zip(lab.nodes[1:], database.cluster.tokens(), strict=True):
             database.cluster.join(node, token)
             wait_until(lambda node=node: database.cluster.is_active_member(node), f"{node.name} is an active member")
@@ -65,7 +65,7 @@ def wait_for_log(node, words):
 
 def wait_for_status(database, words):
     wait_until(
-        lambda: words in run_cli(database.lab[1].socket, ("res", "SQL Leader")).stderr, f"the status shows {words!r}"
+        lambda: words in run_cli(database.lab[1].socket, ("res", "SQL Primary")).stderr, f"the status shows {words!r}"
     )
 
 
@@ -105,5 +105,5 @@ def groups(database, word, *names):
 
 
 def replica_group(database, node):
-    instances = database.cluster.query("group", "SQL Copies", on=node)[0]["instances"]
+    instances = database.cluster.query("group", "SQL Replicas", on=node)[0]["instances"]
     return next(each["name"] for each in instances if each["node"] == node.name)

@@ -96,8 +96,8 @@ def test_a_replica_that_was_written_to_is_kept_and_loses_its_readers(database):
 def test_the_group_waits_when_no_replica_is_in_sync(database):
     """A forced promotion first reports what would be lost, and loses nothing more."""
     primary, successor, other = roles(database)
-    database.command("res", "SQL Leader", "/priv", "Strict=0")
-    for each in database.cluster.query("group", "SQL Copies", on=primary)[0]["instances"]:
+    database.command("res", "SQL Primary", "/priv", "Strict=0")
+    for each in database.cluster.query("group", "SQL Replicas", on=primary)[0]["instances"]:
         if each["node"] != primary.name:
             database.command("group", each["name"], "/offline", "/wait:60")
     database.wait_in_sync(primary)
@@ -105,16 +105,16 @@ def test_the_group_waits_when_no_replica_is_in_sync(database):
     wait_for_status(database, " bytes and ")
     primary.crash()
     wait_until(lambda: database.cluster.node_states(other)[primary.name] == "Down", "the primary is declared down")
-    database.command("group", "SQL Copies", "/online", "/wait:60")
+    database.command("group", "SQL Replicas", "/online", "/wait:60")
     assert "may lack commits" in database.command("group", "SQL", "/explain")
 
-    refused = other.cluster("res", "SQL Leader", f"/forceleader:{successor.name}")
+    refused = other.cluster("res", "SQL Primary", f"/forceleader:{successor.name}")
     assert refused.returncode and "everything since" in refused.stderr and " bytes, " in refused.stderr
-    database.command("res", "SQL Leader", f"/forceleader:{successor.name}", "/yes")
+    database.command("res", "SQL Primary", f"/forceleader:{successor.name}", "/yes")
     database.boot(primary)
     database.settle()
     wait_for_result(database, database.lab.nodes, "select to_regclass('late') is null, * from old", "t|7")
-    assert not primary.cluster("resource", "unset", "SQL Leader", "Strict").returncode
+    assert not primary.cluster("resource", "unset", "SQL Primary", "Strict").returncode
 
 
 def test_a_primary_whose_disk_hangs_is_failed_over(database):
@@ -149,7 +149,7 @@ def test_a_node_whose_disk_was_reverted_is_not_promoted(database):
     insert(database, 1, 100)
     written = int(database.query(primary, "select pg_current_wal_flush_lsn() - '0/0'"))
     wait_until(
-        lambda: database.cluster.query("res", "SQL Leader", on=primary)[0]["position"]["offset"] >= written,
+        lambda: database.cluster.query("res", "SQL Primary", on=primary)[0]["position"]["offset"] >= written,
         "the WAL position is recorded",
     )
 
@@ -163,7 +163,7 @@ def test_a_node_whose_disk_was_reverted_is_not_promoted(database):
     assert "t" == answer(database, stale, "select pg_is_in_recovery()")
 
     database.boot(primary)
-    groups(database, "/online", "SQL Copies")
+    groups(database, "/online", "SQL Replicas")
     database.wait_in_sync(*database.lab.nodes)
     wait_for_result(database, database.lab.nodes, "select count(*) from rows", "100")
 
@@ -183,8 +183,8 @@ def test_foreign_data_with_its_own_commits_is_kept_until_discarded(database):
     assert not node.run("grep", "-rqs", "precious", f"{DATA}/base").returncode
 
     code = re.findall(r"Discard=(\w+)", node.log.read_text())[-1]
-    database.command("res", "SQL Copy", "/priv", f"Discard={code}")
-    database.lab[1].cluster("group", "SQL Copies", "/online", "/wait:0")
+    database.command("res", "SQL Replica", "/priv", f"Discard={code}")
+    database.lab[1].cluster("group", "SQL Replicas", "/online", "/wait:0")
     database.settle()
     wait_for_result(database, [node], "select to_regclass('precious') is null", "t")
 
@@ -205,11 +205,11 @@ def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
     for node in (other, primary):
         database.command("node", node.name, "/confirmdown", "/yes")
     wait_until(
-        lambda: "may have later commits" in run_cli(stale.socket, ("res", "SQL Leader")).stderr,
+        lambda: "may have later commits" in run_cli(stale.socket, ("res", "SQL Primary")).stderr,
         "the status has the cause",
     )
     assert "f" != database.query(stale, "select pg_is_in_recovery()")
-    assert "may have commits that" in stale.cluster("res", "SQL Leader", f"/forceleader:{stale.name}").stderr
+    assert "may have commits that" in stale.cluster("res", "SQL Primary", f"/forceleader:{stale.name}").stderr
 
     for node in (other, primary):
         database.boot(node)

@@ -90,7 +90,7 @@ class MariaDB(Promoted, agents.MariaDB):
 
 class PostgreSQL:
     primary_type, port, pid_file = "PostgreSQL Leader", 5432, f"{DATA}/postmaster.pid"
-    primary_name = f"{GROUP} Leader"
+    primary_name = f"{GROUP} Primary"
 
     def create(self, cluster):
         self.database = Database(cluster.lab, cluster=cluster)

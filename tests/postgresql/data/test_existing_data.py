@@ -10,7 +10,7 @@ from cluster_cli.lab.lab import PREFIX, Lab
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
 from tests.lab.commit_client import PROGRAMS
-from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
+from tests.lab.replicated_database import ADDRESS, LOG, MOUNT_POINT, Database
 from tests.suggested import copied, shell_words
 from tests.waiting import wait_until
 
@@ -44,11 +44,11 @@ def problems(node):
 
 def create_again(database, on):
     """Delete both groups, create them from the template, and return the output of a start that must not succeed."""
-    for group in ("SQL", "SQL Copies"):
+    for group in ("SQL", "SQL Replicas"):
         run(database, "group", "stop", group, "--force", "--wait")
         run(database, "group", "delete", group, "--force", "--wait")
     values = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}"
-    run(database, "group", "create", "SQL", "--template", "postgresql-copies", *values)
+    run(database, "group", "create", "SQL", "--template", "postgresql-ha", *values, LOG)
     started = on.cluster("group", "start", "SQL", "--on", on.name, "--timeout", "60", timeout_s=90)
     assert started.returncode
     return started.stdout + started.stderr
@@ -56,7 +56,7 @@ def create_again(database, on):
 
 def stop_replicas(database, *nodes):
     for node in nodes:
-        run(database, "group", "stop", "SQL Copies", "--node", node.name, "--force")
+        run(database, "group", "stop", "SQL Replicas", "--node", node.name, "--force")
     database.wait_in_sync(*(node for node in database.lab.nodes if node not in nodes))
 
 
@@ -76,7 +76,7 @@ def test_commits_block_without_a_replica_until_strict_mode_is_given_up(database)
     run(database, *shell_words(copied(problems(primary)["commits-blocked"]["next_step"], "cluster "))[1:])
 
     assert not primary.run("timeout", "-s", "KILL", "30", *psql, "create table released ()").returncode
-    run(database, "group", "start", "SQL Copies")
+    run(database, "group", "start", "SQL Replicas")
 
 
 def test_new_groups_wait_for_the_only_node_with_all_commits(database):
@@ -91,7 +91,7 @@ def test_new_groups_wait_for_the_only_node_with_all_commits(database):
     assert f"{newest.name} is down" in create_again(database, stale)
 
     assert newest.name in stale.cluster("explain", "SQL").stdout
-    assert stale.cluster("resource", "promote", "SQL Leader", stale.name).returncode
+    assert stale.cluster("resource", "promote", "SQL Primary", stale.name).returncode
     assert stale.cluster("node", "evict", newest.name).returncode
     database.boot(newest)
     database.settle()
@@ -102,12 +102,14 @@ def test_new_groups_wait_for_the_only_node_with_all_commits(database):
 def test_a_replica_that_started_without_a_primary_resource_takes_part(database):
     run(database, "group", "stop", "SQL", "--force", "--wait")
     run(database, "group", "delete", "SQL", "--force", "--wait")
-    run(database, "group", "stop", "SQL Copies", "--node", database.lab[2].name, "--force", "--wait")
-    run(database, "group", "start", "SQL Copies", "--wait")
+    run(database, "group", "stop", "SQL Replicas", "--node", database.lab[2].name, "--force", "--wait")
+    run(database, "group", "start", "SQL Replicas", "--wait")
     run(database, "group", "create", "SQL")
     address = f"Address={ADDRESS}", f"SubnetMask={PREFIX}"
     run(database, "resource", "create", "SQL IP", "--group", "SQL", "--type", "IP Address", *address)
-    run(database, "resource", "create", "SQL Leader", "--group", "SQL", "--type", "PostgreSQL Leader", "Of=SQL Copy")
+    run(
+        database, "resource", "create", "SQL Primary", "--group", "SQL", "--type", "PostgreSQL Leader", "Of=SQL Replica"
+    )
 
     run(database, "group", "start", "SQL", "--timeout", "60")
 

@@ -7,7 +7,7 @@ import pytest
 
 from cluster_cli.lab.lab import PREFIX, Lab, signal_all
 from tests.lab.commit_client import PROGRAMS
-from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
+from tests.lab.replicated_database import ADDRESS, LOG, MOUNT_POINT, Database
 from tests.postgresql.support import await_result, diverge, kept, roles, run, serving, shell, sql
 from tests.waiting import wait_until
 
@@ -21,7 +21,7 @@ def database(directory):
         database.cluster.form("vm")
         database.create()
         database.settle()
-        run(lab[1], "resource", "set", "SQL Leader", "Strict=0", "--force")
+        run(lab[1], "resource", "set", "SQL Primary", "Strict=0", "--force")
         yield database
 
 
@@ -74,9 +74,9 @@ def leave_commit_on_one_node(database, table):
     """Let the primary acknowledge a commit alone and crash, and return it with a stale node."""
     primary, stale, other = roles(database)
     for node in (stale, other):
-        run(primary, "group", "stop", "SQL Copies", "--node", node.name, "--force", "--wait")
+        run(primary, "group", "stop", "SQL Replicas", "--node", node.name, "--force", "--wait")
     database.wait_in_sync(primary)
-    run(primary, "resource", "restart", "SQL Leader", "--force")  # The stale nodes know nothing of this timeline.
+    run(primary, "resource", "restart", "SQL Primary", "--force")  # The stale nodes know nothing of this timeline.
     await_result(primary, "select pg_is_in_recovery()", "f")
     assert not sql(primary, f"create table {table} as select 7")
     primary.crash()
@@ -97,9 +97,9 @@ def assert_commit_is_kept(database, node, table):
 
 def test_the_commits_that_a_forced_promotion_leaves_out_can_be_read(database):
     former, stale = leave_commit_on_one_node(database, "forced")
-    stale.cluster("group", "start", "SQL Copies", "--no-wait")
+    stale.cluster("group", "start", "SQL Replicas", "--no-wait")
 
-    run(stale, "resource", "promote", "SQL Leader", stale.name, "--force")
+    run(stale, "resource", "promote", "SQL Primary", stale.name, "--force")
 
     await_result(stale, "select pg_is_in_recovery()", "f")
     assert_commit_is_kept(database, former, "forced")
@@ -107,13 +107,13 @@ def test_the_commits_that_a_forced_promotion_leaves_out_can_be_read(database):
 
 def test_the_commits_of_a_deleted_resource_are_kept_although_their_timeline_is_reused(database):
     former, stale = leave_commit_on_one_node(database, "recreated")
-    for group in ("SQL", "SQL Copies"):
+    for group in ("SQL", "SQL Replicas"):
         run(stale, "group", "stop", group, "--force")
         run(stale, "group", "delete", group, "--force")
     values = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}"
-    run(stale, "group", "create", "SQL", "--node", stale.name, "--template", "postgresql-copies", *values)
-    stale.cluster("group", "start", "SQL Copies", "--no-wait")
-    run(stale, "resource", "promote", "SQL Leader", stale.name, "--force")
+    run(stale, "group", "create", "SQL", "--node", stale.name, "--template", "postgresql-ha", *values, LOG)
+    stale.cluster("group", "start", "SQL Replicas", "--no-wait")
+    run(stale, "resource", "promote", "SQL Primary", stale.name, "--force")
     run(stale, "group", "start", "SQL", "--on", stale.name)
 
     assert_commit_is_kept(database, former, "recreated")

@@ -27,14 +27,14 @@ def test_unlogged_rows_survive_restarts_and_a_move_needs_consent(directory):
             assert "public.cache" in run(primary, "group", "move", "SQL", other.name, status=1)
 
         check_rows()
-        run(primary, "resource", "restart", "SQL Leader")
+        run(primary, "resource", "restart", "SQL Primary")
         check_rows()
-        run(primary, "resource", "restart", "SQL Copy")
+        run(primary, "resource", "restart", "SQL Replica")
         check_rows()
-        run(primary, "deploy", "set", "SQL Copy", "Settings.shared_buffers=64MB", "--min-healthy", "1s")
+        run(primary, "deploy", "set", "SQL Replica", "Settings.shared_buffers=64MB", "--min-healthy", "1s")
         check_rows()
         assert "64MB" == sql(primary, "show shared_buffers")
-        for words in (("stop", "SQL"), ("stop", "SQL Copies"), ("start", "SQL Copies"), ("start", "SQL")):
+        for words in (("stop", "SQL"), ("stop", "SQL Replicas"), ("start", "SQL Replicas"), ("start", "SQL")):
             run(primary, "group", *words)
         check_rows()
         run(primary, "stop", "--all", "--force")

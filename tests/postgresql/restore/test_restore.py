@@ -7,7 +7,7 @@ import pytest
 
 from cluster_cli.lab.lab import NETWORK, eventually
 from tests.lab.commit_client import as_postgres
-from tests.lab.replicated_database import MOUNT_POINT
+from tests.lab.replicated_database import LOG, MOUNT_POINT
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
 from tests.postgresql.interruptions import run_one_step
 
@@ -56,7 +56,7 @@ def assert_everywhere(site, rows):
 
 
 def stop(site):
-    for group in ("SQL", "SQL Copies"):
+    for group in ("SQL", "SQL Replicas"):
         site.command("group", group, "/offline", "/wait:60")
 
 
@@ -107,9 +107,9 @@ def test_a_replica_that_was_promoted_by_hand_archives_nothing(site, repair):
     if repair == "reinit":
         site.do("reinit", node.name, "--force")
     else:
-        site.run("group", "stop", "SQL Copies", "--node", node.name, "--force", "--wait")
+        site.run("group", "stop", "SQL Replicas", "--node", node.name, "--force", "--wait")
         as_postgres(node, "touch", f"{MOUNT_POINT}/data/standby.signal")
-        site.run("group", "start", "SQL Copies", "--wait")
+        site.run("group", "start", "SQL Replicas", "--wait")
 
     assert_everywhere(site, "123")
     assert not [*node.directory.glob("sql/unarchived/0*"), *site.repository.rglob(f"{stray}*")]
@@ -118,7 +118,7 @@ def test_a_replica_that_was_promoted_by_hand_archives_nothing(site, repair):
 def test_a_linked_data_directory_is_not_replaced_by_a_command(site):
     node = next(each for each in site.lab.nodes if each is not site.primary)
     data = node.directory / "sql/data"
-    site.run("group", "stop", "SQL Copies", "--node", node.name, "--force", "--wait")
+    site.run("group", "stop", "SQL Replicas", "--node", node.name, "--force", "--wait")
     real = data.rename(data.with_name("elsewhere"))
     data.symlink_to(real.name)
     try:
@@ -127,7 +127,7 @@ def test_a_linked_data_directory_is_not_replaced_by_a_command(site):
     finally:
         data.unlink()
         real.rename(data)
-    site.run("group", "start", "SQL Copies", "--wait")
+    site.run("group", "start", "SQL Replicas", "--wait")
     assert_everywhere(site, "123")
 
 
@@ -204,14 +204,14 @@ def test_a_restore_by_hand_is_recognised(site):
         site.lab[1], "pgbackrest", f"--config={MOUNT_POINT}/pgbackrest.conf", "--stanza=SQL", *options, "restore"
     )
 
-    site.command("group", "SQL Copies", "/online", "/wait:60")
+    site.command("group", "SQL Replicas", "/online", "/wait:60")
     site.run("group", "start", "SQL", "--on", "NODE1", "--no-wait", "--force")
     eventually(
-        lambda: "restored backup" in site.lab[1].cluster("res", "SQL Leader").stderr,
+        lambda: "restored backup" in site.lab[1].cluster("res", "SQL Primary").stderr,
         "the promotion waits",
         timeout_s=30,
     )
-    site.command("res", "SQL Leader", "/forceleader:NODE1", "/yes")
+    site.command("res", "SQL Primary", "/forceleader:NODE1", "/yes")
 
     assert_everywhere(site, rows)
 
@@ -236,12 +236,12 @@ def test_a_new_group_continues_the_archive_after_everything_else_is_lost(site):
     insert(site, 9)
     rows, timeline = site.sql(ROWS), site.do("backups")["timeline"]
     stop(site)
-    for name in ("SQL", "SQL Copies"):
+    for name in ("SQL", "SQL Replicas"):
         site.run("group", "delete", name, "--force")
     for node in site.lab.nodes:
         node.run("find", MOUNT_POINT, "-mindepth", "1", "-delete")
     values = f"address={site.address}/24", f"folder={MOUNT_POINT}", "new=0"
-    site.run("group", "create", "SQL", "--template", "postgresql-copies", *values)
+    site.run("group", "create", "SQL", "--template", "postgresql-ha", *values, LOG)
 
     site.do("restore", "--latest", "--repository", site.repository)
 

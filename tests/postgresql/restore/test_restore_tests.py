@@ -22,7 +22,7 @@ and current_setting('max_logical_replication_workers') = '0'""".replace("\n", " 
 def site(directory):
     """An encrypted backup, and three archived segments with one row each."""
     with running_site(directory, 2) as site:
-        site.run("resource", "set", "SQL Copy", "Settings=archive_timeout=0")
+        site.run("resource", "set", "SQL Replica", "Settings=archive_timeout=0")
         (site.shared / "key").write_text("right-passphrase")
         options = "--option", "repo1-cipher-type=aes-256-cbc", "--option", "job-retry=0"
         secret = "--secret-file", f"repo1-cipher-pass={site.shared}/key"
@@ -57,9 +57,9 @@ def set_query(site, query):
 
 @contextlib.contextmanager
 def wrong_passphrase(site):
-    site.command("res", "SQL Copy", "/priv", "BackupSecrets=repo1-cipher-pass=another-passphrase")
+    site.command("res", "SQL Replica", "/priv", "BackupSecrets=repo1-cipher-pass=another-passphrase")
     yield
-    site.command("res", "SQL Copy", "/priv", "BackupSecrets=repo1-cipher-pass=right-passphrase")
+    site.command("res", "SQL Replica", "/priv", "BackupSecrets=repo1-cipher-pass=right-passphrase")
 
 
 def test_a_test_replays_everything_in_isolation_and_changes_nothing(site):

@@ -16,11 +16,9 @@ def changes_of(template, **values):
     return created, dict(each.args for each in changes if each.method == "set_alternatives")
 
 
-@pytest.mark.parametrize(
-    ("template", "level", "count"), [("file-server", 2, 1), ("file-server", 1, 0), ("virtual-server", 2, 0)]
-)
-def test_connections_are_reset_where_the_template_wants_it_and_the_level_allows_it(template, level, count):
-    changes = templates.find(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"}, level=level)
+@pytest.mark.parametrize(("template", "count"), [("file-server", 1), ("virtual-server", 0)])
+def test_connections_are_reset_where_the_template_wants_it(template, count):
+    changes = templates.find(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"})
 
     assert count == str(changes).count("ResetConnections")
 
