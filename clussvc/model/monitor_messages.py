@@ -273,7 +273,7 @@ class SyncSetAnswered:
     down: tuple[str, ...] = ()
     """The members of the synchronous set whose node or replica is not running."""
     history: WalHistory | None = None
-    """None below functional level 2."""
+    """None if the resource was deleted."""
 
 
 MonitorCommand = (

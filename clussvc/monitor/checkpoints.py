@@ -66,7 +66,7 @@ class CheckpointManager:
             self._reported.pop(each.id, None)
             self._seen.pop(each.id, None)
             restored = self._restored()
-            # Versions start again when a path is removed and added. Earlier releases recorded only the version.
+            # Versions start again when a path is removed and added. Older entries in the file have only the version.
             stamp = f"{each.version} {each.saved}"
             if not each.content or restored.get(each.id) in (stamp, each.version):
                 continue

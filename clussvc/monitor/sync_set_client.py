@@ -14,6 +14,7 @@ from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import SyncSetAnswered
+from clussvc.model.resources.replicas import WalHistory
 from clussvc.resources.types.base import Copies
 
 REPLY_TIMEOUT_S: Final = 10.0
@@ -59,7 +60,10 @@ class SyncSetClient:
         if answer.refusal:
             raise ClusterError("copies-refused", answer.refusal)
         return Copies(
-            nodes=frozenset(answer.nodes), term=answer.term, down=frozenset(answer.down), history=answer.history
+            nodes=frozenset(answer.nodes),
+            term=answer.term,
+            down=frozenset(answer.down),
+            history=answer.history or WalHistory(),
         )
 
     def abandon_requests(self) -> None:

@@ -20,11 +20,7 @@ from clussvc.model.resources.resource_type import (
     missing_values,
 )
 
-Claim = ExclusiveClaim
-"""The documented name of :class:`ExclusiveClaim`."""
-
 __all__ = [
-    "Claim",
     "ExclusiveClaim",
     "PropertyInfo",
     "ResourceTypeInfo",

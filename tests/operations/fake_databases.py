@@ -8,7 +8,6 @@ import collections
 import json
 from dataclasses import dataclass, field, replace
 
-from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.model.states import ResourceState
 from clussvc.replication.operations.replica_set import set_private
 from clussvc.resources.types.postgresql import requests as postgresql_requests
@@ -75,9 +74,7 @@ class DatabaseScenario(Scenario):
             disk.data = Data("old")
         inquire, settle = self.access.inquire, self.access.settle
         self.access.inquire = lambda asked, nodes=(): (
-            {nodes[0]: self._answer(asked, nodes[0])}
-            if asked.get("topic") == JOB_TOPICS["postgresql"]
-            else inquire(asked, nodes)
+            {nodes[0]: self._answer(asked, nodes[0])} if asked.get("package") == "postgresql" else inquire(asked, nodes)
         )
         self.access.settle = lambda: (settle(), self._replicate())
         self._replicate()

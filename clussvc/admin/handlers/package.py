@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.requests import Plain
-from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 JOB_TOPIC: Final = "job"
+DISK_CHECK_TOPIC: Final = "mirror disk"
 
 
 class PackageHandler(Handler):
@@ -59,7 +59,7 @@ def ask_job(handler: Handler, node: str, job_id: str, **more: Any) -> Plain:
     if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
         raise BadArgument("A job id consists of 8 to 64 hexadecimal digits.")
     word = handler.manifest.word if handler.manifest else ""
-    question = {"topic": JOB_TOPICS.get(word, JOB_TOPIC), "id": job_id, "package": word, **more}
+    question = {"topic": JOB_TOPIC, "id": job_id, "package": word, **more}
     return dict(ask_node(handler, handler.node(node).name, question)["state"])
 
 

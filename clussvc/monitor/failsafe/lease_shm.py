@@ -7,8 +7,8 @@ before the next one is written. The first lease, a lease after a gap and a short
 because the timer has to be set.
 
 The 64-bit word that holds the expiry also counts the gaps, so that an interrupted lease does not appear continuous.
-The expiry is a time of CLOCK_BOOTTIME, which every release understands. Further words, which release 0.3.0 and older
-ignore, let the monitor disregard any slewing of that clock since the expiry was written.
+The expiry is a time of CLOCK_BOOTTIME. Further words let the monitor disregard any slewing of that clock since the
+expiry was written.
 """
 
 from __future__ import annotations
@@ -76,7 +76,7 @@ class SharedLease:
 
     @property
     def uses_sysrq(self) -> bool:
-        """Whether ``cluster self-fence`` has armed sysrq. Release 0.4.0 and older ignore this."""
+        """Whether ``cluster self-fence`` has armed sysrq."""
         return self._sysrq.value
 
     @uses_sysrq.setter

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from clussvc import api
-from clussvc.model.operations import OPERATIONS_LEVEL, Lock
+from clussvc.model.operations import Lock
 from clussvc.model.user_input import units
 from clussvc.replication import requests
 from clussvc.replication.commands.replicas import Replicas
@@ -110,7 +110,7 @@ def discard_kept(
 def refuse_during_operation(replicas: Replicas) -> None:
     """Fail while an operation may need the kept data."""
     session, lock = replicas.session, str(Lock("group", replicas.group))
-    for row in session.call(api.operation.list()) if session.level >= OPERATIONS_LEVEL else ():
+    for row in session.call(api.operation.list()):
         if not row["ended"] and lock in row["locks"]:
             problem = f"Operation {row['number']} ({row['description']}) may need the kept data of {replicas.group}"
             raise failure(f"{problem}. Wait for it or cancel it.", "operation-conflict")

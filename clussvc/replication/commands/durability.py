@@ -148,7 +148,7 @@ def set_node(
 
 
 def _require_support(replicas: Replicas, changes: Mapping[str, object]) -> None:
-    known = replicas.parts.get("options", _OPTION_OF)  # Release 0.3.0 has only types that support all.
+    known = replicas.parts["options"]
     unsupported = [option for name, option in _OPTION_OF.items() if name in changes and name not in known]
     if unsupported:
         raise failure(f"{replicas.group} does not support {unsupported[0]}. Leave that option out.", "not-supported")

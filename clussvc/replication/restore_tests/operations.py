@@ -19,7 +19,7 @@ from clussvc.operations.run import Run
 from clussvc.operations.running_job import JOB
 from clussvc.replication import requests
 from clussvc.replication.operations.replica_set import ReplicaSet, failure
-from clussvc.replication.restore_tests.values import LEVEL, RECORD, Record, Result
+from clussvc.replication.restore_tests.values import RECORD, Record, Result
 
 TEST_JOB: Final = "replica:test_restore"
 
@@ -31,9 +31,6 @@ def description_of(group: str) -> str:
 
 def require_support(replicas: ReplicaSet) -> None:
     """Fail unless the service can have restore tests."""
-    if replicas.cluster.call(api.cluster.version())["level"] < LEVEL:
-        remedy = "Upgrade all nodes, then run 'cluster upgrade finish'."
-        raise failure(f"Restore tests need functional level {LEVEL}. {remedy}", "not-supported")
     if RECORD not in replicas.parts["options"]:
         raise failure(f"The type of {replicas.replica} has no restore tests.", "not-supported")
 

@@ -11,7 +11,7 @@ from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import Snapshot, about_resource
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
-from clussvc.replication.restore_tests.values import LEVEL, SCHEDULE, Record, Result, schedule_of
+from clussvc.replication.restore_tests.values import SCHEDULE, Record, Result, schedule_of
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import RestoreTestResult, RestoreTestStatus
@@ -64,7 +64,7 @@ def unproven_backups(snapshot: Snapshot) -> Iterator[Problem]:
 def untested_backups(snapshot: Snapshot) -> Iterator[Problem]:
     """In validation, offer restore tests for backups that were set up without them."""
     config = snapshot.config
-    for service in replications(config) if config.level >= LEVEL else ():
+    for service in replications(config):
         values = service.properties
         if values.get("BackupStanza") and not values.get(SCHEDULE) and not service.is_standby_cluster:
             group = config.groups[service.primary.group].name

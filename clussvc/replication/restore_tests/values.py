@@ -11,7 +11,6 @@ from typing import Any, Final, Literal
 from clussvc.model.resources.resource_type import PropertyInfo
 from clussvc.model.user_input import units
 
-LEVEL: Final = 4
 SCHEDULE: Final = "RestoreTestSchedule"
 RECORD: Final = "State.RestoreTest"
 NEVER: Final = "never"
@@ -20,7 +19,7 @@ Outcome = Literal["passed", "failed", "skipped"]
 
 
 def _text(name: str, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="S", doc=doc, reloadable=True, level=LEVEL)
+    return PropertyInfo(name=name, kind="S", doc=doc, reloadable=True, level=4)
 
 
 RESTORE_TEST_PROPERTIES: Final = (
@@ -42,9 +41,9 @@ def schedule_of(values: Mapping[str, Any]) -> str:
     return "" if text.lower() == NEVER else text
 
 
-def default_restore_tests(values: Mapping[str, Any], level: int) -> dict[str, str]:
-    """Return the properties to add when backups are set up for the first time, at this functional level."""
-    return {SCHEDULE: DEFAULT_SCHEDULE} if level >= LEVEL and not values.get(SCHEDULE) else {}
+def default_restore_tests(values: Mapping[str, Any], level: int = 0) -> dict[str, str]:
+    """Return the properties to add when backups are set up for the first time. ``level`` is ignored."""
+    return {} if values.get(SCHEDULE) else {SCHEDULE: DEFAULT_SCHEDULE}
 
 
 def concerns_only_tests(changed: Iterable[str]) -> bool:

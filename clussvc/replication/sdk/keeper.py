@@ -49,7 +49,7 @@ LAST_RECORD_TIMEOUT_S: Final = 0.3
 
 def recorded_set(copies: Copies) -> SyncSet:
     """Return the synchronous set with its read quorum."""
-    return SyncSet(nodes=copies.nodes, read_quorum=copies.history.read_quorum if copies.history else 1)
+    return SyncSet(nodes=copies.nodes, read_quorum=copies.history.read_quorum)
 
 
 class SyncSetKeeper(ABC):
@@ -77,7 +77,6 @@ class SyncSetKeeper(ABC):
         self._spares: Names = frozenset()
         """The replicas that could be in sync, but for the limit on acknowledgers."""
         self._on_deposed = on_deposed
-        self._records_quorum = self.compares_replicas and copies.history is not None
         self._mode = self.mode
         """The mode as of the current poll."""
         self._rule = CommitRule()
@@ -131,9 +130,9 @@ class SyncSetKeeper(ABC):
 
     @property
     def mode(self) -> Durability:
-        """The configured mode. Commits wait for all replicas if no read quorum can be recorded."""
+        """The configured mode. Commits wait for all replicas if a promotion does not compare them."""
         mode = Durability.of(self._resource.properties)
-        return mode if self._records_quorum else replace(mode, count=0)
+        return mode if self.compares_replicas else replace(mode, count=0)
 
     @property
     def in_sync(self) -> Names:
@@ -224,8 +223,6 @@ class SyncSetKeeper(ABC):
         self.maintain(is_status_due=is_status_due)
         if is_status_due:
             self._report_status()
-            if self.compares_replicas and not self._records_quorum and Durability.of(self._resource.properties).count:
-                self._proposed = self._agreed  # The answer shows whether the level has been raised in this term.
         if time.monotonic() >= self._record_at_s:
             self._record_at_s = time.monotonic() + RECORD_EVERY_S
             if self.floor() != self._recorded:
@@ -297,7 +294,6 @@ class SyncSetKeeper(ABC):
             self._proposed = step
             read_quorum = step.read_quorum if self.compares_replicas else 0
             answer = self._resource.tell_copies(step.nodes, term=self._term, read_quorum=read_quorum)
-            self._records_quorum = self.compares_replicas and answer.history is not None
             self._agreed, self._proposed, self._status_at_s = recorded_set(answer), None, 0.0
             self._is_answered = True
         return step is not None

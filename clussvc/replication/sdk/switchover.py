@@ -1,6 +1,6 @@
 """The primary's part in a switchover, and the link over which it and the replicas reach their node's service.
 
-:mod:`clussvc.groups.switchover` has the rules. Below functional level 2 there are no views, and nothing is proven.
+:mod:`clussvc.groups.switchover` has the rules. A monitor without a service has no views, and proves nothing.
 """
 
 from __future__ import annotations

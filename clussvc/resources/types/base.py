@@ -50,7 +50,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import Activity, Evidence
-from clussvc.model.resources.replicas import Primary, ReplicaStatus
+from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.replication.rules.takeover import Backlog
@@ -561,9 +561,3 @@ def update_warning(resource: Resource, key: str, text: str) -> None:
         resource.raise_warning(key, text)
     else:
         resource.clear_warning(key)
-
-
-# The names under which release 0.2.0 offered these classes to resource types from packages.
-Journey = LiveMigration
-Leader = Primary
-Standing = ReplicaStatus

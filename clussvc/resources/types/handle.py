@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
@@ -97,8 +97,8 @@ class Copies:
     term: int
     down: frozenset[str] = frozenset()
     """The in-sync nodes that the replicated log records as down."""
-    history: WalHistory | None = None
-    """The recorded position and timelines; None below functional level 2, where nothing is recorded."""
+    history: WalHistory = field(default_factory=WalHistory)
+    """The recorded position and timelines."""
 
 
 class LocalCopy(Protocol):
@@ -170,7 +170,7 @@ class Resource(Protocol):
 
     @property
     def level(self) -> int:
-        """The functional level of the cluster. Nodes of earlier releases may be members while it is below theirs."""
+        """The functional level of the cluster. While it is not the newest, nodes of the previous release may run."""
 
     @property
     def copies(self) -> int:

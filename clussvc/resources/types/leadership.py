@@ -116,8 +116,7 @@ class Leadership(ResourceType):
             if not checked.runs:
                 require_current_data(self.resource, limit_s * 1000)
         server = self._server_of(replica, view)
-        if hasattr(replica, "hasten_replay"):  # A running monitor of release 0.4.0 lacks it.
-            await_replay(self.resource, replica.hasten_replay)
+        await_replay(self.resource, replica.hasten_replay)
         copies = self.resource.tell_copies(None) if server is None else begin_term(self.resource)
         self._term = copies.term
         if server is not None:
@@ -131,9 +130,6 @@ class Leadership(ResourceType):
         """Return the replica if it implements the contract. Without that, refuse what only the contract provides."""
         server, name = replica.instance, text_property(self.resource, self.info.leads)
         if isinstance(server, ReplicaType) and server.keeps_sync_set:
-            if self.resource.level < 3:
-                remedy = "upgrade all nodes, then run 'cluster upgrade finish'"
-                raise ClusterError("cannot-lead", f"synchronous replicas of {name!r} need functional level 3; {remedy}")
             return server
         if Durability.of(self.resource.properties).strict or (view and view.has_sync_set):
             raise ClusterError(

@@ -6,6 +6,7 @@ See :mod:`clussvc.resources.sdk.jobs`. The state is in files, so it survives a r
 from __future__ import annotations
 
 import contextlib
+import importlib
 import json
 import os
 import signal
@@ -13,11 +14,10 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.linux.process.tree import started_at
 from clussvc.ports import ClusterAccess
 from clussvc.service.queries import held_passwords
@@ -40,11 +40,10 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
     path = run / "database-jobs" / f"{question['id']}.json"
     with _STARTING:
         if "start" in question and not path.with_suffix(".pid").exists():
-            word = next((word for word, topic in JOB_TOPICS.items() if topic == question["topic"]), None)
             request = held_passwords.with_password(question["start"])
             if request is None:
                 return {"state": held_passwords.LOST}
-            _start(path, word or question["package"], request)
+            _start(path, question["package"], request)
     running = _is_running(path)
     if running and question.get("stop"):
         with contextlib.suppress(ProcessLookupError):
@@ -54,6 +53,11 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
         state = {"error": "the job was interrupted. Repeat the command", "code": "job-interrupted"}
     redacted = {name: access.redactor().redact(state[name]) for name in ("error", "progress") if name in state}
     return {"state": {**state, **redacted}}
+
+
+def answer_disk_check(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Pass the check of a disk to the package of mirrored disks, which answers at once, without a job."""
+    return dict(importlib.import_module("clussvc.resources.types.mirror.disk_check").answer(node_addresses, question))
 
 
 def _start(path: Path, word: str, request: Mapping[str, Any]) -> None:

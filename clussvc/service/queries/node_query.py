@@ -50,13 +50,12 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import codec
-from clussvc.admin.handlers.package import JOB_TOPIC
+from clussvc.admin.handlers.package import DISK_CHECK_TOPIC, JOB_TOPIC
 from clussvc.api.requests import plain
 from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
 from clussvc.compat.details import reports_waiting
-from clussvc.compat.jobs import DISK_CHECK_TOPIC, JOB_TOPICS, answer_disk_check
 from clussvc.deployment.handler.node_queries import (
     CHECK_NOW,
     PREFLIGHT,
@@ -96,7 +95,7 @@ from clussvc.service.agents.installed import answer_agents
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.figures import answer_figures
-from clussvc.service.queries.jobs import answer_job
+from clussvc.service.queries.jobs import answer_disk_check, answer_job
 from clussvc.service.queries.probes import answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
@@ -208,7 +207,7 @@ class NodeQueries:
             FORMER_TOPIC: lambda question: {"changes": former_checkpoints(self._node_config.run, question["ids"])},
             "suspension": lambda question: answer_suspension(self._access, self._inspector, question),
             **dict.fromkeys(
-                (JOB_TOPIC, *JOB_TOPICS.values()),
+                (JOB_TOPIC, "database job", "domain job"),  # Release 0.5.0 asks with the last two.
                 lambda question: answer_job(self._access, self._node_config.run, question),
             ),
             METRICS_TOPIC: lambda _: {"samples": plain(self._access.published_metrics())},

@@ -156,7 +156,7 @@ def test_the_deadman_disregards_a_slewed_clock(monkeypatch: pytest.MonkeyPatch, 
     assert 7_000 <= fired[0] <= 7_002
 
 
-def test_an_expiry_from_an_older_service_is_on_the_kernels_clock(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_expiry_whose_lead_is_not_yet_written_is_on_the_kernels_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lease_shm, "boottime_ms", lambda: -5)
     descriptor = make_lease_memory()
     lease = SharedLease(descriptor)

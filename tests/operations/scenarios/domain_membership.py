@@ -2,7 +2,6 @@
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.global_update.updates import StartOperation
 from clussvc.operations.arguments import unpack
 from clussvc.resources.types.shares import requests as file_server_requests
@@ -28,7 +27,7 @@ class Join(Scenario):
         self._inquire, self.access.inquire = self.access.inquire, self.inquire
 
     def inquire(self, question, nodes=()):
-        if question.get("topic") != JOB_TOPICS["file-server"]:
+        if question.get("package") != "file-server":
             return self._inquire(question, nodes)
         if "password" in question:
             self.keys.append(question["id"])

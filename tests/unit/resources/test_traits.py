@@ -1,4 +1,4 @@
-"""Traits of type declarations: where they are stored, and that built-in types have them at every functional level."""
+"""Traits of type declarations: how they are checked and stored."""
 
 from __future__ import annotations
 
@@ -7,26 +7,19 @@ from dataclasses import replace
 import pytest
 
 from clussvc import codec
-from clussvc.compat.type_traits import _TRAITS, with_traits
-from clussvc.configdb.rows import later_row
-from clussvc.global_update.format_versions import level_of
-from clussvc.global_update.updates import Proposal, RegisterType, SetLevel
+from clussvc.global_update.updates import RegisterType, SetLevel
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.resources.resource_type import (
-    PROPERTY_TRAITS,
-    TYPE_TRAITS,
     PropertyInfo,
     TypeDeclaration,
     declaration_problem,
     for_level,
-    without_traits,
 )
-from clussvc.model.resources.traits import Capability
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 BUILT_IN = {info.name: info for info in built_in_declarations()}
-QUICK_FROM_LEVEL_3 = {"Health Check", "Node Address"}
 STORE = TypeDeclaration(
     name="Store", description="", package="store", private=(PropertyInfo(name="Wait", kind="D", unit="s"),)
 )
@@ -36,59 +29,23 @@ def cluster_at(level):
     return World().do(replace(CREATE_CLUSTER, level=level, types=tuple(BUILT_IN.values())))
 
 
-@pytest.mark.parametrize("name", _TRAITS)
-def test_the_table_for_old_levels_agrees_with_the_declaration(name):
-    declared = BUILT_IN[name]
-    if name in QUICK_FROM_LEVEL_3:
-        assert declared.capabilities[-1] is Capability.QUICK_RELEASE
-        declared = replace(declared, capabilities=declared.capabilities[:-1])
-    unlabelled = tuple(replace(known, label="") for known in declared.private)
+def test_traits_survive_encoding():
+    config = cluster_at(LEVEL_MAX).do(RegisterType(declaration=STORE)).config
 
-    assert with_traits(without_traits(declared)) == replace(declared, private=unlabelled, api_version=0)
-
-
-def test_no_trait_is_written_below_level_3():
-    config = cluster_at(2).config
-    update = RegisterType(declaration=for_level(BUILT_IN["IP Address"], 2))
-    proposal = codec.encode_proposal(Proposal(request="r", proposer=1, at_ms=0, update=update))
-    keys = {*PROPERTY_TRAITS, *TYPE_TRAITS} - {"level", "state"}  # Other objects have fields with these names.
-
-    assert level_of(update) == 1
-    for key in keys:
-        assert bytes([0xA0 + len(key)]) + key.encode() not in codec.encode_config(config) + proposal
-        assert f"'{key}':" not in repr(later_row(config))
-
-
-def test_traits_need_level_3_and_survive_encoding():
-    config = cluster_at(3).do(RegisterType(declaration=STORE)).config
-
-    assert level_of(RegisterType(declaration=STORE)) == 3
-    assert level_of(SetLevel(level=2, types=(STORE,))) == 3
     assert codec.decode_config(codec.encode_config(config)) == config
 
 
-@pytest.mark.parametrize("level", [1, 2, 3])
+@pytest.mark.parametrize("level", [LEVEL_MIN, LEVEL_MAX])
 def test_built_in_types_have_their_traits_at_every_level(level):
     info = find_type(cluster_at(level).config, "container")
 
     assert info.property_named("MemoryLimit").unit == "MiB"
 
 
-def test_the_upgrade_stores_the_traits():
-    world = cluster_at(2).do(RegisterType(declaration=for_level(STORE, 2)))
-    world.do(SetLevel(level=3, types=tuple(BUILT_IN.values())), RegisterType(declaration=STORE))
-
-    assert {known.name: known.declaration for known in world.config.types.values()} == {**BUILT_IN, "Store": STORE}
-
-
 def test_changed_traits_need_a_new_version():
-    world = cluster_at(3).do(RegisterType(declaration=STORE))
+    world = cluster_at(LEVEL_MAX).do(RegisterType(declaration=STORE))
 
     assert world.send(RegisterType(declaration=replace(STORE, reloadable=True))).refusal.code == "type-refused"
-
-
-def test_a_package_that_states_its_api_version_is_not_registered_without_its_traits():
-    assert level_of(RegisterType(declaration=for_level(replace(STORE, api_version=1), 2))) == 3
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.compat.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.model.resources.resource_type import (
     ExclusiveClaim,
     PropertyInfo,
@@ -23,7 +22,6 @@ from clussvc.model.resources.resource_type import (
     complete_private,
     declaration_problem,
     stands_for,
-    without_traits,
 )
 from clussvc.resource_manager.value_rules import prefix_length
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
@@ -51,9 +49,9 @@ def test_every_type_is_found_by_its_name(name):
 
 
 def said(info):
-    """Serialise a declaration without its traits, which test_traits.py compares. Default fields are left out."""
+    """Serialise a declaration as it is stored. Default fields are left out."""
     blank = codec.to_plain(TypeDeclaration(name="", description=""))
-    stored = codec.to_plain(codec.without_unused_traits(without_traits(info)))
+    stored = codec.to_plain(codec.without_unused_traits(info))
     plain = {name: value for name, value in stored.items() if value != blank[name]}
     return json.dumps(plain, sort_keys=True).encode()
 
@@ -63,16 +61,6 @@ def test_a_changed_declaration_has_another_version():
     known = dict(line.split(" = ") for line in VERSIONS.read_text().splitlines() if not line.startswith("#"))
     present = {f"{name} {info.version}": hashlib.sha256(said(info)).hexdigest()[:16] for name, info in BUILT_IN.items()}
     assert present == {key: value for key, value in known.items() if key in present}, present
-
-
-@pytest.mark.parametrize("name", [known.name for known in LEVEL0_TYPES.values()])
-def test_level_0_types_keep_their_properties(name):
-    """Resources created by release 0.1.0 still use them, and nodes of that release may run them."""
-    first, now = LEVEL0_TYPES[name.casefold()].declaration, without_traits(BUILT_IN[name])
-    kept = {known.name: replace(known, doc="") for known in now.private}
-
-    assert {known.name: known for known in first.private}.items() <= kept.items()
-    assert replace(first, private=()) == replace(now, private=(), version=first.version)
 
 
 def test_names_are_compared_without_case():
@@ -111,21 +99,17 @@ ROWS = [
 
 @pytest.mark.parametrize(("type_name", "values", "words"), ROWS)
 def test_invalid_values_are_named(type_name, values, words):
-    """Each problem names the property, and the level 0 rules agree."""
-    first = "; ".join(check_level0(LEVEL0_TYPES[type_name.casefold()].declaration, values))
-    for found in (problems(type_name, values), first):
-        assert words in found
-        assert bool(words) == bool(found), found
+    found = problems(type_name, values)
+
+    assert words in found
+    assert bool(words) == bool(found), found
 
 
 @pytest.mark.parametrize("mask", ["32", "/32", "255.255.255.255"])
-def test_a_host_prefix_is_valid_except_by_the_frozen_rules_of_level_0(mask):
+def test_a_host_prefix_is_valid(mask):
     values = {"Address": "10.0.0.0", "SubnetMask": mask}
 
     assert problems("IP Address", values) == ""
-    assert check_level0(LEVEL0_TYPES["ip address"].declaration, values) == (
-        f"SubnetMask is {mask!r}; its prefix length must be in the range 1..31",
-    )
 
 
 @pytest.mark.parametrize(

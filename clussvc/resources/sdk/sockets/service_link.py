@@ -45,7 +45,7 @@ class ServiceLink:
 
 
 def connect(monitor_directory: Path) -> ServiceLink | None:
-    """Return the link; None below functional level 2, and in a monitor without a service. Raises ``cannot-ask``."""
+    """Return the link; None in a monitor without a service. Raises ``cannot-ask``."""
     link = ServiceLink(monitor_directory.parent)
     if not (link.directory / SOCKET_NAME).exists() or link.request("shared") is None:
         return None

@@ -1,4 +1,4 @@
-"""The declarations of the hooks. A process of release 0.4.0 may load a type on top of its own ``settings``."""
+"""The declarations of the hooks."""
 
 from __future__ import annotations
 

@@ -18,7 +18,6 @@ from clussvc.model.programs.task_runs import (
     NOT_PARALLEL,
     RUN_REQUEST,
     RUNS,
-    TASK_LEVEL,
     TASK_TYPE,
     TaskRecord,
     parse_last_run,
@@ -59,11 +58,10 @@ _RELOADED: Final = (
 _RESTARTED: Final = ("MemoryLimit", "CpuLimit")
 """They belong to the resource's control group, which lasts until its stop."""
 PROGRAM_PROPERTIES: Final = tuple(
-    replace(known, level=TASK_LEVEL, default=None, reloadable=False if known.name in _RESTARTED else None)
+    replace(known, level=4, default=None, reloadable=False if known.name in _RESTARTED else None)
     for known in GenericApplication.info.private
     if known.name in (*_RELOADED, *_RESTARTED)
 )
-"""They have no defaults, which the monitor of an earlier release would refuse."""
 
 
 class ScheduledTask(ResourceType):
@@ -122,19 +120,17 @@ class ScheduledTask(ResourceType):
                 doc="Seconds for which a planned stop waits for a run to finish. If unset, it waits until the run "
                 "ends; at a shutdown or with IfInterrupted=run, for PendingTimeout.",
                 unit="s",
-                level=TASK_LEVEL,
+                level=4,
             ),
             *PROGRAM_PROPERTIES,
             *HOOK_PROPERTIES,
-            PropertyInfo(
-                name=RUNS, kind="S", doc="The recent runs. Set automatically.", state="volatile", level=TASK_LEVEL
-            ),
+            PropertyInfo(name=RUNS, kind="S", doc="The recent runs. Set automatically.", state="volatile", level=4),
             PropertyInfo(
                 name=RUN_REQUEST,
                 kind="D",
                 doc="Counts the requests to run now. Set automatically.",
                 state="volatile",
-                level=TASK_LEVEL,
+                level=4,
             ),
             PropertyInfo(
                 name=LAST_RUN,
@@ -196,14 +192,11 @@ class ScheduledTask(ResourceType):
         if record.failures and resource.online:
             runs = "its last run" if record.failures == 1 else f"its last {record.failures} runs"
             intro = f"Fix the cause that '{command('logs', resource.name)}' shows, and wait for the next run"
-            can_request = resource.cluster.level >= TASK_LEVEL
             yield ResourceProblem(
                 code="task-failed",
                 summary=f"{resource.name} failed in {runs}",
                 cause=record.failure,
-                remedy=advice(f"{intro} or start one:", "task run", resource=resource.name)
-                if can_request
-                else f"{intro}.",
+                remedy=advice(f"{intro} or start one:", "task run", resource=resource.name),
             )
 
     @classmethod

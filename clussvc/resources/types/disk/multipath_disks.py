@@ -21,7 +21,6 @@ from clussvc.linux.storage.multipath.maps import MultipathMap
 from clussvc.linux.storage.multipath.paths import paths_of, read_registrants
 from clussvc.linux.storage.multipath.queueing import QueueGuard
 from clussvc.model.errors import ClusterError
-from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.resources.types.base import Resource
 
 PATHS_WARNING: Final = "disk-paths"
@@ -48,9 +47,6 @@ class MultipathDisks:
         Until ``locks`` is closed, no other resource releases them.
         Raises ClusterError: ``owned-elsewhere``, ``no-disk``.
         """
-        # A node of an earlier release could not take the reservation from a failed owner.
-        if self._resource.level < MULTIPATH_LEVEL:
-            return False
         reserved: list[dict[str, str]] = []
         for device in sorted(devices):
             if (disk := maps.whole_map(device)) is None or not disk.is_scsi():

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL
+from clussvc.model.resources.conditions import FAILED_ATTEMPT
 from clussvc.resources.sdk.sockets.check_socket import ANSWER_WITHIN_S, CheckSocket
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.health.check import Check
@@ -138,7 +138,7 @@ class Attempts:
         key = f"{FAILED_ATTEMPT}:{name}"
         if not failure:
             self._resource.clear_warning(key)
-        elif self._resource.level >= FAILED_ATTEMPT_LEVEL:
+        else:
             self._resource.raise_warning(key, f"an attempt of its {name} has failed: {failure}")
 
     def _may_check(self) -> bool:

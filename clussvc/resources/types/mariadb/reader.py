@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Iterable
 from typing import ClassVar
 
 from clussvc.plugin.readers import REPLAY_LIMITS, ReaderType
-from clussvc.plugin.types import Capability, Change, PropertyInfo, Resource, ResourceTypeInfo, Verdict
+from clussvc.plugin.types import Capability, PropertyInfo, Resource, ResourceTypeInfo
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import Row, Session, SqlError
 
@@ -34,12 +33,6 @@ class MariaDBReader(ReaderType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._session: Session | None = None
-
-    @classmethod
-    def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse the type while nodes may lack it."""
-        if change.new.cluster.level < 4:
-            yield Verdict.needs_level("Folder", 4, "a read address for MariaDB")
 
     def online(self) -> None:
         """Fail at once on a replica that lags, so that the next node is tried. One that is starting gets time."""

@@ -135,10 +135,8 @@ class MariaDBReplica(ReplicaType, restore_test.RestoreTests):
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse the type below the functional level that it needs, outside a parallel group, and harmful settings."""
-        if change.new.cluster.level < 3:
-            yield Verdict.needs_level("Folder", 3, "replicated MariaDB")
-        elif change.new.group and not change.new.parallel:
+        """Refuse the type outside a parallel group, and harmful settings."""
+        if change.new.group and not change.new.parallel:
             yield Verdict.refusal(
                 "Folder", "a MariaDB Replica belongs in a parallel group; use the template mariadb-ha"
             )

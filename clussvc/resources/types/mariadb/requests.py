@@ -9,7 +9,7 @@ from clussvc.plugin.requests import DATA_LOSS, HARMLESS, LESS_PROTECTION, OUTAGE
 OBJECT: Final = ApiObject("MariaDB")
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("creation",), risks=HARMLESS)
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.adoption", secret=("creation",), risks=HARMLESS)
 def adopt(group: str, node: str, data: str, creation: list[Change], config: str = "") -> OperationRow:
     """Turn the stopped server with the directory ``data`` on a node into a replicated group. ``creation`` holds the
     changes that create its groups, as the template mariadb-ha makes them. ``config`` is the server's option file, if
@@ -17,7 +17,7 @@ def adopt(group: str, node: str, data: str, creation: list[Change], config: str 
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, ".operations", risks=OUTAGE)
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.adoption", risks=OUTAGE)
 def roll_back_adoption(group: str) -> OperationRow:
     """Stop an adopted database, move its data back to where they came from, and delete its groups."""
 

@@ -48,7 +48,6 @@ TOOL_TIMEOUT_MS: Final = 20_000
 FREE_BYTES_MIN: Final = 256 << 10
 NO_BUSY_WAIT: Final = "+sbwt none +sbwtdcpu none +sbwtdio none"
 """Flags that keep Erlang from busy-waiting on a shared machine."""
-RECORDS_FROM_LEVEL: Final = 3
 REJECTED: Final = 3
 CHECK: Final = f"""
 Reject = fun(Errors) ->
@@ -180,7 +179,7 @@ class MessageQueuing(ServerType):
         first = f"[{{rabbit, [{{default_user, <<{user}>>}}, {{default_pass, <<{password}>>}}]}}].\n"
         replace_file(runtime / "advanced.config", first.encode(), mode=0o600, owner=USER)
         for name in ("rabbitmq.conf", "advanced.config"):
-            (directory / name).unlink(missing_ok=True)  # Release 0.2.0 wrote them there.
+            (directory / name).unlink(missing_ok=True)  # An old disk may have them, with the password.
         self._environment = _environment(directory, runtime)
         replace_file(runtime / "rabbitmqctl", _tool(self._environment).encode(), mode=0o755)
         link_from_disk(self.resource, directory / "rabbitmqctl", runtime / "rabbitmqctl")
@@ -250,8 +249,7 @@ class MessageQueuing(ServerType):
             self.resource.clear_warning("flags")
 
     def _record(self, name: str, value: str | tuple[str, ...]) -> None:
-        # A node of an earlier release would refuse to start a resource with these properties.
-        if self.resource.level >= RECORDS_FROM_LEVEL and (value or self.resource.properties.get(name)):
+        if value or self.resource.properties.get(name):
             self.resource.properties[name] = value
 
     def offline(self) -> None:

@@ -87,8 +87,7 @@ class MessageTrigger(ServerType):
         self._failures_file.write_text("")
         self._reported_failures = 0
         port = self.resource.provider("Message Queuing").Port
-        sign = {"Sign": str(self._ready_file), "ReadsSign": True}
-        settings = json.dumps({**self.values, "Address": self.address, "Port": port, **sign})
+        settings = json.dumps({**self.values, "Address": self.address, "Port": port, "Sign": str(self._ready_file)})
         argv = [sys.executable, "-Wignore::DeprecationWarning", "-m", "clussvc.resources.types.messaging.trigger_main"]
         self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": settings})
 

@@ -70,8 +70,6 @@ def serve_once_admitted(settings: Mapping[str, Any]) -> None:
         try:
             serve(settings)
         except (pika.exceptions.ProbableAuthenticationError, pika.exceptions.ProbableAccessDeniedError) as error:
-            if not settings.get("ReadsSign"):  # The monitor is of an earlier release.
-                raise
             refusal = GuardedPath(settings["Sign"] + ".new")
             refusal.write_text(str(error))
             refusal.replace(settings["Sign"])

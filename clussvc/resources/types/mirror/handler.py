@@ -7,11 +7,10 @@ import secrets
 from typing import TYPE_CHECKING, cast
 
 from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
-from clussvc.admin.handlers.package import PackageHandler, ask_node
+from clussvc.admin.handlers.package import DISK_CHECK_TOPIC, PackageHandler, ask_node
 from clussvc.api.requests import Change, encoded, plain
-from clussvc.compat.jobs import DISK_CHECK_TOPIC
 from clussvc.model import reports
-from clussvc.model.messages import Message, Suggestion
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.resources.types.mirror import requests
@@ -46,12 +45,6 @@ class MirrorHandler(PackageHandler):
         port: int = 0,
         file_system: str = "",
     ) -> DiskCheck:
-        if self.config.level < 2:
-            message = Message(
-                "A mirrored disk needs functional level 2. Upgrade every node, then run '{command}'.",
-                command=Suggestion("upgrade finish"),
-            )
-            raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         try:
             ipaddress.ip_network(network or "::", strict=False)
         except ValueError as error:

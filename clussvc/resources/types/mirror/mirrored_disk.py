@@ -134,9 +134,7 @@ class MirroredDisk(PhysicalDisk):
         if mirror is None:
             raise ClusterError("no-copy", f"{name!r} is not a Mirror Replica: correct the property Of")
         if mirror.view is None:
-            raise ClusterError(
-                "not-supported", "a mirrored disk needs functional level 2: run 'cluster upgrade finish'"
-            )
+            raise ClusterError("not-supported", "a mirrored disk needs the cluster service, and this monitor has none")
         self._owner = owner = MirrorOwner(resource, mirror)
         try:
             super().online()

@@ -92,7 +92,7 @@ class MirrorOwner:
             node=self._resource.node_name,
             in_sync=copies.nodes,
             trust=self._mirror.trust,
-            forced=copies.history is not None and copies.history.forced,
+            forced=copies.history.forced,
             is_new=not text_property(self._resource, "Signature"),
         )
 

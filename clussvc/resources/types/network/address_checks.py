@@ -1,7 +1,7 @@
 """Checks of the addresses that an administrator gives to resources.
 
 These mistakes would otherwise show only when the resource is brought online, as a failure on one node after another.
-``apply`` accepts such values, because earlier releases did and all nodes must agree on every log entry.
+``apply`` accepts such values, because stored configurations may have them.
 """
 
 from __future__ import annotations
@@ -28,8 +28,6 @@ def address_verdicts(change: Change) -> Iterator[Verdict]:
     resource, address = change.new, address_of(change.new)
     is_set = change.sets("Address", "SubnetMask", "PrefixLength", "Network")
     prefix_name = "PrefixLength" if "PrefixLength" in resource.stored else "SubnetMask"
-    if is_set and resource.cluster.level < 2 and has_host_prefix(resource):
-        yield Verdict.needs_level(prefix_name, 2, "a host prefix")
     if address is None:
         return
     subnet = subnet_around(resource.cluster, address)

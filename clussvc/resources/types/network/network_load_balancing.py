@@ -20,7 +20,6 @@ The resource is meant for a parallel group, with one instance on each node. It m
 from __future__ import annotations
 
 import contextlib
-import re
 import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -65,7 +64,6 @@ SERVER_STOP_NOTICE_S: Final = 1.0
 STOP_GRACE_MS: Final = 2_000
 """Time for the host process to announce that it is leaving. It takes a few milliseconds."""
 HOST_PROCESS: Final = "clussvc.balancer.main"
-_CLASS_C: Final = re.compile(r"multiple\W+class\s*c\b", re.IGNORECASE)
 
 
 def _nlb_property(
@@ -253,8 +251,6 @@ class NetworkLoadBalancing(ResourceType):
     def check_change(cls, change: Change) -> Iterable[Verdict]:
         """Describe the restart that a change needs. Most changes need none."""
         farm, names = change.new, [name for name in change.changed if name in RESTART_PROPERTIES]
-        if farm.cluster.level < 4 and _CLASS_C.search(str(farm.stored.get("PortRules", ""))):
-            yield Verdict.refusal("PortRules", "earlier releases do not know ClassC. Write Network, which is the same")
         if not names or not farm.online:
             yield Verdict.effect("")
             return
@@ -263,7 +259,7 @@ class NetworkLoadBalancing(ResourceType):
         masters = sum(member.number("Master") == 1 for member in members)
         if team and masters != 1:
             yield Verdict.effect(f"The team {team!r} has {masters} masters. {MASTER_REMEDY}")
-        together = farm.cluster.level < 2 or any(name in AGREED_PROPERTIES for name in names)
+        together = any(name in AGREED_PROPERTIES for name in names)
         order = "together, which interrupts all clients briefly" if together else "one at a time"
         yield Verdict.effect(
             f"Resource {farm.name!r} needs a restart to apply {', '.join(names)}, unless its hosts already run that "
@@ -451,7 +447,7 @@ class NetworkLoadBalancing(ResourceType):
 def _undo(record: Mapping[str, Any]) -> None:
     NetworkLoadBalancing.remove_addresses(record)
     if "settings" in record:
-        # An earlier release recorded the previous values here.
+        # An old record has the previous values itself.
         sysctl.restore_settings(record["settings"])
     else:
         sysctl.release_settings(GuardedPath(record["folder"]), record["holder"])

@@ -46,8 +46,7 @@ class AgentActions:
         self.agent = agent
         self.metadata = agent.metadata()
         identifier = re.sub(r"[^A-Za-z0-9_-]", "-", resource.id)
-        # A resource created below functional level 2 has no ResourceInstance, and keeps using its id as the instance
-        # name.
+        # An old resource may have no ResourceInstance, and keeps using its id as the instance name.
         self.instance = text_property(resource, INSTANCE) or identifier
         self.shims = resource.run_folder / f"ocf-{identifier}"
         count = max(resource.instances, resource.copies, resource.instance)

@@ -8,14 +8,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from typing import Final
 
 from clussvc.model.resources.ocf_agents import (
     INSTANCE,
     META_ATTRIBUTES,
-    POSITION_COMMAND,
-    START_DELAY,
-    TIMEOUTS,
     instance_name,
     needs_leadership,
     notification_problem,
@@ -23,24 +19,18 @@ from clussvc.model.resources.ocf_agents import (
 from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change, ResourceView
 
-_LEVELS: Final = {**dict.fromkeys((INSTANCE, META_ATTRIBUTES, START_DELAY, *TIMEOUTS.values()), 2), POSITION_COMMAND: 3}
-"""Below its level, an older node would pass the property to the agent as a parameter."""
-
 
 def initial_identity(agent: ResourceView) -> dict[str, str]:
     """Return the identity of a new resource, which is made from its name."""
     name = instance_name(agent.name)
     if _agent_with_identity(agent, name) is not None:
         name = f"{name}-{agent.id[:8]}"
-    return {INSTANCE: name} if agent.cluster.level >= _LEVELS[INSTANCE] else {}
+    return {INSTANCE: name}
 
 
 def agent_verdicts(change: Change) -> Iterator[Verdict]:
-    """Refuse a taken identity and properties of later levels. Validation reports an agent that cannot replicate."""
+    """Refuse a taken identity. Validation reports an agent that cannot replicate."""
     agent, identity = change.new, change.new.text(INSTANCE)
-    for name, level in _LEVELS.items():
-        if agent.cluster.level < level and change.sets(name) and agent.text(name):
-            yield Verdict.needs_level(name, level)
     if identity and change.sets(INSTANCE) and (other := _agent_with_identity(agent, identity)):
         reason = f"resource {other.name!r} uses {identity!r} already, and the agents would share files"
         yield Verdict.refusal(INSTANCE, f"{reason}; choose another value")

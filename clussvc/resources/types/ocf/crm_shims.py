@@ -5,8 +5,8 @@ and status to the service (:mod:`clussvc.service.agents.requests`). A query that
 is recorded, because many agents hide such errors.
 
 The shim directory has a copy of what the agent has written for its own node. It serves when there is no service to use:
-in validation, below functional level 2, and during a termination. Transient attributes that a termination changes are
-deferred until the service can commit them. Cluster properties and resource parameters are only kept in that directory.
+in validation, and during a termination. Transient attributes that a termination changes are deferred until the service
+can commit them. Cluster properties and resource parameters are only kept in that directory.
 """
 
 from __future__ import annotations

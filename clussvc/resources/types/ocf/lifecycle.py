@@ -44,7 +44,7 @@ class Lifecycle:
         self._peers: Peers | None = None
         if self._notifies or self._meta.promotes_all:
             if actions.link is None:
-                problem = "needs shared node attributes and functional level 2; run 'cluster upgrade finish'"
+                problem = "needs shared node attributes, and this monitor has no cluster service"
                 raise ClusterError("bad-property", f"the agent {actions.agent} {problem}")
             self._peers = Peers(resource, actions.link)
         self._promoted = False

@@ -13,9 +13,7 @@ from clussvc.groups.replica_users import readers_of
 from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
-from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.model.win32 import Win32
 from clussvc.operations.jobs import only_reads
 from clussvc.replication.handler import parts_of
 from clussvc.replication.rules.risks import job_risks
@@ -48,9 +46,6 @@ class PostgreSQLHandler(PackageHandler):
 
     @answers(requests.start_job)
     def start_job(self, group: str, node: str, job_id: str, name: str, arguments: str, other: str = "") -> Plain:
-        if self.config.level < 2:
-            message = "PostgreSQL operations need functional level 2. Upgrade all nodes, and raise the level."
-            raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         given = json_object(arguments)
         self.require_accepted(*job_risks(name, given, node))
         self.catch_up()

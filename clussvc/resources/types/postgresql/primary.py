@@ -39,7 +39,7 @@ from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
-from clussvc.resources.types.postgresql.config.changes import property_verdicts
+from clussvc.resources.types.postgresql.config.changes import node_list_verdicts
 from clussvc.resources.types.postgresql.monitoring.logical_slots import check_logical_slots
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWatch
 from clussvc.resources.types.postgresql.replication import blockers, promotion
@@ -141,8 +141,8 @@ class PostgreSQLPrimary(ResourceType):
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse properties of a later functional level."""
-        return property_verdicts(change, cls.info)
+        """Refuse the name of an unknown node."""
+        return node_list_verdicts(change)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""
@@ -174,16 +174,15 @@ class PostgreSQLPrimary(ResourceType):
     def _take_over(self, layout: ReplicaLayout, copies: Copies) -> None:
         copies = self._check_data(layout, copies)
         first, me = not copies.nodes, self.resource.node_name
-        if first or (copies.history is not None and copies.history.forced):
+        if first or copies.history.forced:
             begin_branch(layout)
         if first:
             copies = self._begin_history(layout, copies)
         timeline = promotion.next_timeline(self.resource, layout, copies, first=first)
-        if copies.history is not None or copies.down - {me}:
-            kept = recorded_set(copies).with_nodes(copies.nodes - (copies.down - {me}))
-            copies = self.resource.tell_copies(
-                kept.nodes, term=copies.term, timeline=timeline, read_quorum=kept.read_quorum
-            )
+        kept = recorded_set(copies).with_nodes(copies.nodes - (copies.down - {me}))
+        copies = self.resource.tell_copies(
+            kept.nodes, term=copies.term, timeline=timeline, read_quorum=kept.read_quorum
+        )
         server = layout.postmaster_pid()
         self.stop_during_start = "finish"
         self._record = {"folder": str(layout.directory), "port": layout.port, "user": layout.user}
@@ -215,7 +214,7 @@ class PostgreSQLPrimary(ResourceType):
         if not data.version_of(layout.data):
             self._await_data(layout, copies)
         restoring = layout.has_data and origin_of(layout) is Origin.RESTORE
-        while restoring and promotion.recorded_position(copies):
+        while restoring and copies.history.position:
             copies = promotion.await_confirmation(self.resource, copies)
         with self._await_standby(layout, copies, restoring=restoring) as session:
             if restoring:
@@ -223,7 +222,7 @@ class PostgreSQLPrimary(ResourceType):
                 return copies
             session.query(RESUME)
             if recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
-                if recorded := promotion.recorded_position(copies):
+                if recorded := copies.history.position:
                     promotion.require_position(self.resource, layout, session, recorded)
                 return copies
         return self._check_data(layout, self.resource.tell_copies(None))
@@ -289,10 +288,7 @@ class PostgreSQLPrimary(ResourceType):
         promotion.clear_recovery_targets(layout, sync.query)
         # Do not archive placeholders for timelines that are known to have run: the archive has their real history
         # files.
-        started = copies.history.started if copies.history else 0
-        sync.begin([each for each in skipped if each > started])
-        if copies.history is None and sync.timeline > int(str(self.resource.properties["Timeline"])) + copies.term:
-            self.resource.properties["Timeline"] = sync.timeline - copies.term
+        sync.begin([each for each in skipped if each > copies.history.started])
 
     def prepare_offline(self) -> None:
         """Run a checkpoint while clients are still served, and wait for synchronous replicas that are reconnecting."""

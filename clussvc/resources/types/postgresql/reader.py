@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import ClassVar
 
 from clussvc.linux.syscalls import monotonic_ms
@@ -10,12 +9,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
 from clussvc.model.resources.traits import Capability
 from clussvc.replication.sdk.reader import REPLAY_LIMITS, ReaderType
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.sdk.figures import read_figures
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, values_of
-from clussvc.resources.types.postgresql.config.changes import property_verdicts
 from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import REFUSALS, driver_problems
@@ -67,11 +63,6 @@ class PostgreSQLReader(ReaderType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._meter = LagMeter()
-
-    @classmethod
-    def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse properties of a later functional level."""
-        return property_verdicts(change, cls.info)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""

@@ -50,7 +50,7 @@ from clussvc.resources.types.postgresql.backup import kept_data as kept_sets
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
-from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts, replica_verdicts
+from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, node_list_verdicts, replica_verdicts
 from clussvc.resources.types.postgresql.config.checks import check_programs, check_properties
 from clussvc.resources.types.postgresql.config.effects import remark_on_replica
 from clussvc.resources.types.postgresql.config.roles import RoleWorker
@@ -252,7 +252,7 @@ class PostgreSQLReplica(RestoreTestable):
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
         """Judge Access and the lists of nodes, and describe the restarts that Settings need."""
-        yield from property_verdicts(change, cls.info)
+        yield from node_list_verdicts(change)
         yield from replica_verdicts(change)
         # Without a cipher, pgBackRest ignores a passphrase.
         for group, text in unchosen_encryption(change, is_encrypted=False):

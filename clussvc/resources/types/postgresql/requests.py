@@ -20,6 +20,7 @@ class DatabaseParts(ReplicaParts):
     position: str
     """The WAL position that a node must have reached to be promoted; empty if there is none."""
     level: int
+    """Only commands of release 0.5.0 read it."""
 
 
 @OBJECT.query()

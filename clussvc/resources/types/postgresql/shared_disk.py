@@ -20,7 +20,7 @@ import re
 import signal
 import socket
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -33,8 +33,8 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort
+from clussvc.resource_manager.hooks.views import NodeView, ResourceView
 from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.listening import require_free, require_listening
 from clussvc.resources.sdk.paths import addresses, on_disk
@@ -51,7 +51,7 @@ from clussvc.resources.types.base import (
 )
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts
+from clussvc.resources.types.postgresql.config.changes import HOST_SERVER
 from clussvc.resources.types.postgresql.config.checks import check_running_server
 from clussvc.resources.types.postgresql.config.effects import remark_on_shared_disk
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
@@ -184,11 +184,6 @@ class PostgreSQL(ResourceType):
     def external_log(cls, values: Mapping[str, PropertyValue]) -> ExternalLog | None:
         """Return LogFile."""
         return log_file_of(values)
-
-    @classmethod
-    def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse properties of a later functional level."""
-        return property_verdicts(change, cls.info)
 
     @classmethod
     def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:

@@ -1,7 +1,7 @@
 """Start guard: a persistent drop-in that lets a managed unit start only on the node where the cluster runs it.
 
 Its condition is that the resource's unit has the cluster's override (:mod:`.unit_override`). That exists only on the
-owner, and never at boot. Earlier releases write it too, so their monitors can start a guarded unit.
+owner, and never at boot.
 
 systemd skips a unit whose condition is false, and reports success. An assertion or a mask would instead fail the
 installation of a package that starts its unit.

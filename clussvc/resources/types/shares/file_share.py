@@ -171,7 +171,7 @@ class FileShare(ResourceType):
     @classmethod
     def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
         """Store WriteThrough, so that a new share does not start without the module that it needs for that."""
-        return {"WriteThrough": 1} if resource.cluster.level >= WRITE_THROUGH.level else {}
+        return {"WriteThrough": 1}
 
     @classmethod
     def find_violations(cls, resource: ResourceView) -> Iterator[Violation]:

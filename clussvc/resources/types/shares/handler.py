@@ -12,7 +12,7 @@ from clussvc.global_update.instances import possible_owners
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource
-from clussvc.model.messages import Message, Suggestion
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import complete_private
@@ -55,12 +55,6 @@ class FileServerHandler(PackageHandler):
 
     @answers(requests.start_job)
     def start_job(self, server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
-        if self.config.level < 2:
-            message = Message(
-                "Active Directory needs functional level 2. Upgrade every node, then run '{command}'.",
-                command=Suggestion("upgrade finish"),
-            )
-            raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         given, changed = json_object(arguments), json_object(values)
         if name not in (*_AUDITED, *_QUERIES):
             raise Refused(reports.bad_argument("There is no such job."))

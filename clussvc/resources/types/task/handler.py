@@ -8,7 +8,7 @@ from clussvc.api.requests import encoded
 from clussvc.global_update.updates import SetResourceProperties, Update
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Resource
-from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_LEVEL, TASK_TYPE, TaskRecord
+from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_TYPE, TaskRecord
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
@@ -34,7 +34,6 @@ class TaskHandler(PackageHandler):
 
     @makes(requests.run)
     def run(self, name: str) -> Update:
-        self.require_level(TASK_LEVEL)
         resource = self._task(name)
         task = describe(self.config, resource, wall_ms())
         if resource.state is not ResourceState.ONLINE:

@@ -13,7 +13,7 @@ from typing import Final
 
 from clussvc import masking
 from clussvc.model.errors import ClusterError
-from clussvc.model.programs.task_runs import LAST_RUN, RUN_REQUEST, RUNS, TASK_LEVEL, Outcome, TaskRecord, TaskRun
+from clussvc.model.programs.task_runs import LAST_RUN, RUN_REQUEST, RUNS, Outcome, TaskRecord, TaskRun
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.settings import Values
@@ -201,10 +201,7 @@ class Runner:
 
     def _publish(self) -> dict[str, str]:
         """Set the properties that hold the record, and return them."""
-        # The handle keeps the level of the resource's start, but a request proves that it was raised since.
-        has_level = self._resource.level >= TASK_LEVEL or self._latest_request()
-        texts = {RUNS: self._record.encoded()} if has_level else {}
-        texts[LAST_RUN] = self._record.as_last_run()
+        texts = {RUNS: self._record.encoded(), LAST_RUN: self._record.as_last_run()}
         for name, text in texts.items():
             self._resource.properties[name] = text
         return texts

@@ -2,8 +2,7 @@
 
 The two sides communicate through the replicated log, in a secret property: ``awaited EPOCH KEY ADDRESS PORT``, then
 ``sent EPOCH KEY``. Each receiving QEMU has a new key, which also encrypts the memory in transit. Its random part is
-followed by a digest of the receiver's virtual hardware, which the sender compares with its own. Release 0.2.0 treats
-the whole key as opaque.
+followed by a digest of the receiver's virtual hardware, which the sender compares with its own.
 
 Memory that is older than the disk would destroy the guest's file systems. The new owner therefore boots the guest
 instead of resuming it, unless both of these hold:

@@ -105,7 +105,6 @@ class VirtualMachine(ServerType):
             PropertyInfo(
                 name="Probe", kind="S", default="", doc="ADDRESS:PORT at which the guest must listen.", reloadable=True
             ),
-            # No default is declared, because nodes of release 0.2.0 would refuse it as an unknown property.
             PropertyInfo(
                 name="ProbeTimeout",
                 kind="D",

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from clussvc.plugin.commands import (
     Screen,
     Session,
@@ -23,7 +21,6 @@ from clussvc.plugin.requests import OperationRow
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.values import REPLICA_TYPE
 
-DEFAULT_DATA: Final = "/var/lib/mysql"
 """Assumed while the cluster may have nodes that cannot read the directory from the server's options."""
 
 
@@ -57,14 +54,14 @@ def adopt(
         return perform(session, requests.roll_back_adoption(group), _summary)
     if not node or not address:
         raise UsageError("Give --node and --address.")
-    if not port and session.level >= 4:
+    if not port:
         port = run_job(session.cluster, REPLICA_TYPE, "check_port", node=node, config=config or "")
     given = {"address": address, "folder": folder, "port": port, "read": read, "new": "0"}
     values = {name: str(value) for name, value in given.items() if value}
     creation = [api.group.create(group), *find_template("mariadb-ha").resources_for(group, values)]
-    if not data and session.level >= 4:
+    if not data:
         data = run_job(session.cluster, REPLICA_TYPE, "check_data_directory", node=node, config=config or "")
-    return perform(session, requests.adopt(group, node, data or DEFAULT_DATA, creation, config or ""), _summary)
+    return perform(session, requests.adopt(group, node, data, creation, config or ""), _summary)
 
 
 def _summary(row: OperationRow) -> Screen:

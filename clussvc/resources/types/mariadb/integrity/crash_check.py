@@ -58,9 +58,9 @@ class CrashCheck:
             if step is not xa.Step.PREPARE:
                 _complete(server, step, xid)
 
-    def compare_lineage(self, of_primary: str | None) -> None:
-        """Doubt data of another lineage than the primary's. A primary of release 0.4.0 reports none."""
-        if not self.doubt and of_primary not in (None, lineage.read(self._layout.data)):
+    def compare_lineage(self, of_primary: str) -> None:
+        """Doubt data of another lineage than the primary's."""
+        if not self.doubt and of_primary != lineage.read(self._layout.data):
             self._record(OTHER_LINEAGE)
 
     def accept(self, server: Server) -> str:

@@ -16,7 +16,7 @@ from clussvc.replication.operations.repository import (
     repository_changes,
     require_encryption_choice,
 )
-from clussvc.replication.restore_tests.values import LEVEL, default_restore_tests
+from clussvc.replication.restore_tests.values import default_restore_tests
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations.database import Database
 from clussvc.resources.types.mariadb.values import REPLICA_TYPE
@@ -31,7 +31,6 @@ _SCHEDULES: Final = {
 def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
     """Check the new properties on the primary."""
     database = Database(cluster, given["group"])
-    database.require_level()
     database.lock(cluster)
     changes = _changes(database, given)
     require_encryption_choice(database.properties(), changes, unencrypted=given["unencrypted"])
@@ -89,7 +88,7 @@ def store_settings(run: Run, _: None) -> None:
     changes = _changes(database, run.arguments)
     present = database.properties()
     if not present.get("BackupStanza"):
-        changes |= default_restore_tests(present, LEVEL)
+        changes |= default_restore_tests(present)
     run.change(database.change_of(changes))
 
 

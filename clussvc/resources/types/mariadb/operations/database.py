@@ -9,14 +9,12 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Plain, Query
-from clussvc.model import reports
 from clussvc.operations.jobs import await_job, job_id_of
 from clussvc.plugin.operations import Cluster, Failed, Planner, Run
 from clussvc.replication.operations.database import ReplicatedDatabase, usage_error
 from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE
 
-BACKUPS_LEVEL: Final = 4
 READER_TYPE: Final = "MariaDB Reader"
 
 
@@ -40,13 +38,6 @@ class Database(ReplicatedDatabase):
         """Lock all its groups."""
         for name in (self.group, self.replica_group, *self.reader_groups):
             cluster.lock("group", name)
-
-    def require_level(self) -> None:
-        """Fail while a node may run a release without backups."""
-        level = self.cluster.call(api.cluster.version()).get("level", 0)
-        if level < BACKUPS_LEVEL:
-            refusal = reports.needs_level(BACKUPS_LEVEL, level)
-            raise Failed(refusal.status, refusal.message, refusal.code)
 
     def require_backups(self) -> None:
         """Fail unless backups are set up."""

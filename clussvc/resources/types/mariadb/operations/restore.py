@@ -42,7 +42,6 @@ def plan_restore(cluster: Planner, *_: Any, **given: Any) -> Plan:
     """Check the target against the repository, and choose the node."""
     target = target_of(given)
     database = Database(cluster, given["group"])
-    database.require_level()
     source = other_repository(database.group, given)
     if not source:
         database.require_backups()
@@ -89,7 +88,6 @@ def _plan_copy(cluster: Planner, origin: Database, state: RestoreState, given: M
 def plan_undo(cluster: Planner, group: str, label: str | None = None, node: str | None = None) -> Plan:
     """Choose the kept data, and the node whose set has the most commits."""
     database = Database(cluster, group)
-    database.require_level()
     database.lock(cluster)
     group = database.group
     nodes = _inspect_nodes(database)

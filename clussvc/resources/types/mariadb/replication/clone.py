@@ -119,7 +119,7 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
         if done.status:
             raise ClusterError("clone-failed", f"mariadb-backup --prepare failed: {masking.tail(done.output, 300)}")
         layout.write(layout.incoming / CLONED_HISTORY, origin["history"])
-        layout.write(layout.incoming / lineage.FILE, origin.get("lineage", ""))
+        layout.write(layout.incoming / lineage.FILE, origin["lineage"])
         done = resource.run(["sync", "--file-system", str(layout.incoming)], user=layout.user, limit_ms=NO_LIMIT_MS)
         if done.status:
             raise ClusterError("clone-failed", f"the copy could not be flushed: {masking.tail(done.output, 300)}")

@@ -248,7 +248,7 @@ class Follower:
         except OSError as error:
             self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
             raise
-        self._crash_check.compare_lineage(answer.get("lineage"))
+        self._crash_check.compare_lineage(answer["lineage"])
         self._accept_offer(answer)
         theirs = History.parse(answer["history"])
         is_ancestor = bool(ends) and not layout.reset_mark.exists() and theirs.contains(ends)

@@ -7,15 +7,11 @@ from typing import Any
 from clussvc.replication.commands.replicas import Replicas
 from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.postgresql.operations import database, jobs
-from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
+from cluster_cli.session import STATUS_PENDING, CommandFailed
 
 
 class Database(Replicas, database.Database):
     """The database of one group."""
-
-    def __init__(self, session: Session, group: str) -> None:
-        database.require_release(session.cluster)
-        super().__init__(session, group)
 
     def job(self, node: str, name: str, /, **arguments: Any) -> Any:
         """Run a job on a node, also with --dry-run, and return its result."""

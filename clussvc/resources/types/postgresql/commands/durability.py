@@ -1,4 +1,4 @@
-"""``cluster postgresql durability`` and ``configure-node``, which also work against nodes of release 0.3.0."""
+"""``cluster postgresql durability`` and ``configure-node``."""
 
 from __future__ import annotations
 

@@ -7,7 +7,6 @@ from typing import Final
 
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.durability import node_entries
-from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.risks import RiskKind
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.hooks.results import HostServer, Verdict
@@ -18,26 +17,12 @@ from clussvc.resources.types.postgresql.config.openings import hba_openings
 from clussvc.resources.types.postgresql.values import lacks_sslmode
 
 HOST_SERVER: Final = HostServer(name="PostgreSQL", units=("postgresql.service",), programs=("postgres",))
-_OF_LEVEL_1: Final[Mapping[str, str]] = {
-    "PostgreSQL": "DataFolder Port User StopMode HealthQuery HealthDatabase ProgramFolder Version Initialize",
-    "PostgreSQL Copy": "Folder LeaderAddress Password Port User Settings Access Readable KeepMB ProgramFolder",
-    "PostgreSQL Leader": "Of Initialize Asynchronous Timeline",
-    "PostgreSQL Reader": "Folder Port User",
-}
-"""The properties that every node of a cluster below functional level 2 knows."""
 _NODE_LISTS: Final = ("NeverSynchronous", "NeverPromoted", "Delays")
 
 
-def property_verdicts(change: Change, info: TypeDeclaration) -> Iterator[Verdict]:
-    """Refuse a new value that older nodes do not know, or that names an unknown node."""
+def node_list_verdicts(change: Change) -> Iterator[Verdict]:
+    """Refuse a new value that names an unknown node."""
     resource = change.new
-    if resource.cluster.level < 2 and info.name in _OF_LEVEL_1:
-        if change.sets("LeaderAddress") and not resource.text("LeaderAddress"):
-            yield Verdict.needs_level("LeaderAddress", 2, "an empty value")
-        known = (*_OF_LEVEL_1[info.name].split(), "Discard")
-        for declared in info.private:
-            if declared.name not in known and change.sets(declared.name) and declared.name in resource.values:
-                yield Verdict.needs_level(declared.name, 2)
     nodes = [node.name for node in resource.cluster.nodes]
     for name in filter(change.sets, _NODE_LISTS):
         allowed = {*map(str.casefold, nodes), *node_entries(change.old_stored, name)}

@@ -45,12 +45,11 @@ def _address_problems(replica: ResourceView, primary: ResourceView) -> Iterator[
         )
         if is_pending:
             remedy = address.restart_advice(f"{remedy}. Then apply the address:")
-        code, stops_replication = "primary-address-mismatch", not is_pending
+        code = "primary-address-mismatch"
     elif is_pending:
         cause = f"the replicas have the new Address of {address.name}, which still runs with the previous one"
         code = "primary-address-pending"
         remedy = address.restart_advice("Apply the address:")
-        stops_replication = replica.cluster.level < 4  # Since release 0.5.0, they use the node's address meanwhile.
     else:
         return
     yield ResourceProblem(
@@ -59,7 +58,7 @@ def _address_problems(replica: ResourceView, primary: ResourceView) -> Iterator[
         summary=f"{primary.group} and its replicas disagree on the address of the primary",
         cause=cause,
         remedy=remedy,
-        stops_replication=stops_replication,
+        stops_replication=not is_pending,  # Until the restart, the replicas use the node's address.
     )
 
 

@@ -26,7 +26,6 @@ from clussvc.resources.types.postgresql.operations.database import (
     Record,
     database_of,
     lock_database,
-    require_release,
 )
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
@@ -36,7 +35,6 @@ _PROPERTIES: Final = {"folder": "Folder", "port": "Port", "programs": "ProgramFo
 
 def plan_adoption(cluster: Planner, *_: Any, **given: Any) -> Plan:
     """Plan a new adoption or the rest of an unfinished one. The checks are slow, so a start runs them as a step."""
-    require_release(cluster)
     group = given["group"]
     paths = [given["data"], *filter(None, (given["config"], given["folder"], given["programs"]))]
     if not all(path.startswith("/") for path in paths) or not given["address"]:

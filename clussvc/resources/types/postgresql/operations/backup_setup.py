@@ -107,7 +107,7 @@ def store_settings(run: Run, _: None) -> None:
     if not {**present, **changes}.get("BackupStanza"):
         changes |= dict.fromkeys((SCHEDULE, RECORD))
     elif not present.get("BackupStanza"):
-        changes |= default_restore_tests(present, database.parts.get("level", 0))
+        changes |= default_restore_tests(present)
     values = {name: value for name, value in changes.items() if value is not None or present.get(name)}
     if not run.state.get("stored"):
         replicas = [node["name"] for node in database.nodes if node["role"] == "replica" and node["in_sync"]]

@@ -9,8 +9,6 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Planner
 from clussvc.operations.run import Run
 from clussvc.replication.operations.database import ReplicatedDatabase
@@ -27,7 +25,7 @@ class Database(ReplicatedDatabase):
     """The database of one group."""
 
     def describe(self) -> Mapping[str, Any]:
-        """Send the query that release 0.3.0 also has."""
+        """Query the parts of the database, with those that only PostgreSQL has."""
         return self.cluster.call(requests.describe(self.group))
 
     @property
@@ -76,7 +74,6 @@ class Record:
 
 def lock_database(cluster: Planner, group: str) -> Database:
     """Lock all groups of a database, and return it."""
-    require_release(cluster)
     database = Database(cluster, group)
     for name in (database.group, database.replica_group, *database.reader_groups):
         cluster.lock("group", name)
@@ -86,13 +83,6 @@ def lock_database(cluster: Planner, group: str) -> Database:
 def database_of(run: Run) -> Database:
     """Return the database that the plan has named as ``group`` in the state."""
     return Database(run, run.state["group"])
-
-
-def require_release(cluster: Cluster) -> None:
-    """Fail if the answering node lacks the API object PostgreSQL."""
-    if cluster.call(api.cluster.version()).get("level_max", 0) < 2:
-        message = "The answering node runs an earlier release, which does not support this command."
-        raise Failed(Win32.NOT_SUPPORTED, message, "not-supported")
 
 
 def refuse_during_upgrade(database: Database) -> None:

@@ -1,4 +1,4 @@
-"""Runs the jobs of a database through the requests that release 0.3.0 also has."""
+"""Runs the jobs of a database."""
 
 from __future__ import annotations
 
@@ -33,6 +33,6 @@ def run_job(
 
 
 def abort_job(run: Run, node: str, name: str) -> None:
-    """Kill the job of the step that is being undone. Nodes of earlier releases let it run to its end."""
+    """Kill the job of the step that is being undone."""
     with contextlib.suppress(Failed):
         run.call(requests.job(node, job_id_of(run, node, name), stop=True))

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
 from clussvc.replication.operations.rebuild import (
@@ -42,10 +41,7 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
     if is_restored:
         effect = f"The restored backup in {replica['data']} on {node} would be set aside and replaced."
         replacement = (keep_restored_data, None)
-    steps: list[tuple[Action, Any]] = [(move_readers, None), (stop_replica, None), replacement]
-    # A client that runs the steps itself could not return before their end, as --no-wait requires.
-    if cluster.call(api.cluster.version()).get("level", 0) >= OPERATIONS_LEVEL:
-        steps.append((copy_data, None))
+    steps: list[tuple[Action, Any]] = [(move_readers, None), (stop_replica, None), replacement, (copy_data, None)]
     return Plan(
         description=f"reinitialisation of the replica of {database.group} on {node}",
         steps=steps,

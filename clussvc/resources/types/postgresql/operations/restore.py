@@ -31,7 +31,6 @@ from clussvc.resources.types.postgresql.operations.database import (
     database_of,
     lock_database,
     refuse_during_upgrade,
-    require_release,
 )
 from clussvc.resources.types.postgresql.operations.jobs import abort_job, run_job
 from clussvc.resources.types.postgresql.operations.paused_work import without_schedulers
@@ -45,7 +44,6 @@ def plan(cluster: Planner, *_: Any, **given: Any) -> Plan:
     """Check the target against the repository, and choose the node."""
     target = target_of(given)
     if given["into"]:
-        require_release(cluster)
         return _Restore(Database(cluster, given["group"]), target, given).plan_copy(cluster)
     if given["creation"]:
         raise usage_error("A creation needs the name of the new group.")

@@ -68,7 +68,7 @@ def plan(cluster: Planner, group: str, label: str | None = None, node: str | Non
 
 
 def _last_kept(sets: DataSets) -> str:
-    """Return the label that the last restore has recorded. Release 0.3.0 records none, so then it is the newest."""
+    """Return the label that the last restore has recorded. An old record has none, and then it is the newest."""
     labels = (label for state in sets.states.values() for label in state["sets"])
     newest = max((label for label in labels if label.startswith("before-restore-")), default="")
     return str(Record(sets.database, RESTORE_RECORD).values.get("kept", newest))

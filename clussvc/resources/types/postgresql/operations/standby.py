@@ -18,7 +18,7 @@ from clussvc.replication.operations.reports import Findings, require_force, set_
 from clussvc.replication.operations.repository import require_pairs
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import Creation
-from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database, require_release
+from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 from clussvc.resources.types.postgresql.values import lacks_sslmode
 
@@ -33,7 +33,6 @@ WATCHED_S: Final = 60
 
 def plan_follow(cluster: Planner, *_: Any, **given: Any) -> Plan:
     """Check that every node that is up can follow the source."""
-    require_release(cluster)
     group = given["group"]
     creation = Creation(group, given["creation"])
     creation.lock(cluster)

@@ -23,11 +23,6 @@ from clussvc.resources.types.postgresql.server.user_access import signal_process
 CONFIRM_EVERY_MS: Final = 1_000
 
 
-def recorded_position(copies: Copies) -> WalPosition | None:
-    """Return the position that a node must have reached to be promoted."""
-    return copies.history.position if copies.history else None
-
-
 def position_text(position: WalPosition) -> str:
     """Encode a position for ``has_position``."""
     return f"{position.system}:{position.timeline}:{position.offset}"
@@ -72,7 +67,7 @@ def await_positions(resource: Resource, copies: Copies) -> Copies:
             history = resource.tell_copies(copies.nodes, term=copies.term).history
         except ClusterError as error:
             return error.code == "copies-refused"
-        if history is None or not history.awaited:
+        if not history.awaited:
             return True
         resource.raise_warning(
             "forced-start",
@@ -82,7 +77,7 @@ def await_positions(resource: Resource, copies: Copies) -> Copies:
         )
         return False
 
-    if copies.history is None or not copies.history.awaited:
+    if not copies.history.awaited:
         return copies
     resource.wait_until(decided, limit_ms=NO_LIMIT_MS, every_ms=CONFIRM_EVERY_MS)
     resource.clear_warning("forced-start")
@@ -121,10 +116,11 @@ def require_position(resource: Resource, layout: ReplicaLayout, session: SqlSess
 
 def next_timeline(resource: Resource, layout: ReplicaLayout, copies: Copies, *, first: bool) -> int:
     """Return the timeline for this promotion. No earlier primary has used it, even one unknown to this node."""
-    if copies.history is not None and (first or copies.history.allotted):
+    if first or copies.history.allotted:
         used = copies.history.allotted
     else:
-        used = int(str(resource.properties["Timeline"])) + copies.term - 1  # The numbering of release 0.2.0.
+        # The primaries of an old database recorded no timeline, and numbered them by their terms.
+        used = int(str(resource.properties["Timeline"])) + copies.term - 1
     return max(used, newest_timeline(layout.data)) + 1
 
 

@@ -148,7 +148,7 @@ class SyncStandbyManager(SyncSetKeeper):
     ) -> None:
         super().__init__(resource, copies, on_deposed)
         self._layout = layout
-        self._forced_start = copies.history.forced_start if copies.history else 0
+        self._forced_start = copies.history.forced_start
         self._session: SqlSession | None = None
         self._standby_slots: str | None = ""
         self._password: tuple[str, list[Row]] = ("", [])

@@ -20,7 +20,7 @@ from clussvc.model.errors import ClusterError
 
 TABLE: Final = "exports.json"
 OLD_CONFIGURATION: Final = "ganesha.conf"
-"""Release 0.2.0 wrote this file instead of the table, and numbered the exports by position."""
+"""An old state directory has this file instead of the table, with the exports numbered by position."""
 ID_MAX: Final = 65_535
 _OLD_EXPORT: Final = re.compile(r'Export_Id = (\d+); Path = "([^"]*)"; Pseudo = "/([^"]*)"')
 
@@ -44,7 +44,7 @@ class ExportIds:
             if (state / TABLE).exists():
                 self._ids = {int(n): (name, path) for n, name, path in json.loads((state / TABLE).read_bytes())}
             self._stored = dict(self._ids)
-            # If this file exists, the old release ran last, and clients hold handles with its ids.
+            # If this file exists, a server has last run with it, and clients hold handles with its ids.
             old = (state / OLD_CONFIGURATION).read_text() if (state / OLD_CONFIGURATION).exists() else ""
         except (OSError, ValueError, TypeError) as error:
             raise ClusterError(

@@ -13,7 +13,6 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change, plain
 from clussvc.api.support.arguments import assigned
-from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.win32 import Win32
 from clussvc.operations import waits
 from clussvc.operations.cluster import Aborted, Cluster, Failed, WaitState
@@ -145,11 +144,11 @@ def _check_changes(cluster: Cluster, changes: Sequence[Change]) -> None:
 
 
 def _first_state(cluster: Planner, server: Server, password: str) -> dict[str, Any]:
-    """Return the state of a new operation, and hand the password to the owner if the service will run the steps."""
+    """Return the state of a new operation, and hand the password to the owner."""
     if cluster.is_preview:
         return {}
     state = {"server": {key: server[key] for key in ("name", "group", "owner", "disk")}, "job": cluster.new_id()}
-    if password and cluster.call(api.cluster.version())["level"] >= OPERATIONS_LEVEL:
+    if password:
         key = cluster.new_id()
         cluster.call(requests.hold_password(owner_of(server), key, password))
         return state | {"password_key": key}
