@@ -21,7 +21,7 @@ Requires: libc.so.6(GLIBC_@GLIBC@)(64bit)
 Requires: libgcc_s.so.1()(64bit)
 Requires: (iproute or iproute2)
 Requires: util-linux
-Requires(pre): coreutils
+Requires(pre): coreutils, grep
 Requires(posttrans): coreutils, findutils, grep, /usr/sbin/groupadd
 Recommends: ca-certificates, (tzdata or timezone)
 

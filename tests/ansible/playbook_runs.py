@@ -12,7 +12,7 @@ import pytest
 
 from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.ansible.control_machine import RELEASE_DIRECTORY, ControlMachine
-from tests.releases.released import PREVIOUS, released
+from tests.releases.released import PREVIOUS, RELEASES, released
 
 SITE = Path(__file__).with_name("site.yml")
 UPGRADE = "clussvc.cluster.upgrade"
@@ -166,23 +166,27 @@ def test_package_is_installed_from_a_repository(control):
     assert "clussvc\t1.2\n" == control.lab("on", "NODE3", "dpkg-query --show clussvc")
 
 
+def form_old_cluster(control, release):
+    package = control.package(release.version, released(release.commit))
+    for node in sorted(THREE):
+        control.lab("on", node, "dpkg", "--install", str(package))
+        setup = "OLD /create /quorum:majority /profile:wan"
+        if node != "NODE1":
+            setup = f"/join:{control.cluster('NODE1', f'/addnodes:{node}')[0]['token']}"
+        # Ansible's commands get no PYTHONPATH, so only these and the services run the old release.
+        old = f"PYTHONPATH=/{RELEASE_DIRECTORY} cluster {setup} /ipaddr:10.77.0.1{node[-1]}"
+        control.lab("on", node, f"{old} && systemctl enable --now clussvc")
+        eventually(lambda node=node: node in control.cluster("NODE1", "/quorum")["voters"], "a vote", timeout_s=90)
+        eventually(lambda: control.cluster("NODE1", "/status")["holds_quorum"], "quorum", timeout_s=90)
+    control.lab("on", "NODE1", "cluster group WEB /create")
+    control.lab("on", "NODE1", "cluster res APP /create /group:WEB /type:'Generic Application' /priv " + COMMAND)
+    control.lab("on", "NODE1", "cluster group WEB /online /wait:60")
+
+
 def test_previous_release_is_upgraded():
     """This test has its own lab, which starts with the code of the previous release."""
     with control_machine(3) as control:
-        package = control.package(PREVIOUS.version, released(PREVIOUS.commit))
-        for node in sorted(THREE):
-            control.lab("on", node, "dpkg", "--install", str(package))
-            setup = "OLD /create /quorum:majority /profile:wan"
-            if node != "NODE1":
-                setup = f"/join:{control.cluster('NODE1', f'/addnodes:{node}')[0]['token']}"
-            # Ansible's commands get no PYTHONPATH, so only these and the services run the previous release.
-            old = f"PYTHONPATH=/{RELEASE_DIRECTORY} cluster {setup} /ipaddr:10.77.0.1{node[-1]}"
-            control.lab("on", node, f"{old} && systemctl enable --now clussvc")
-            eventually(lambda node=node: node in control.cluster("NODE1", "/quorum")["voters"], "a vote", timeout_s=90)
-            eventually(lambda: control.cluster("NODE1", "/status")["holds_quorum"], "quorum", timeout_s=90)
-        control.lab("on", "NODE1", "cluster group WEB /create")
-        control.lab("on", "NODE1", "cluster res APP /create /group:WEB /type:'Generic Application' /priv " + COMMAND)
-        control.lab("on", "NODE1", "cluster group WEB /online /wait:60")
+        form_old_cluster(control, PREVIOUS)
         raise_level = ("playbook", SITE.with_name("level.yml"))
 
         assert THREE == control.succeed("playbook", UPGRADE).changed
@@ -193,3 +197,19 @@ def test_previous_release_is_upgraded():
         assert PREVIOUS.level == control.cluster("NODE1", "/version")["level"]
         assert control.succeed(*raise_level, "-e", "force=true").changed
         assert PREVIOUS.level < control.cluster("NODE1", "/version")["level"]
+
+
+def test_a_cluster_below_level_4_is_refused_and_upgraded_offline():
+    release = RELEASES[3]
+    with control_machine(3) as control:
+        form_old_cluster(control, release)
+
+        refused = control.ansible("playbook", UPGRADE)
+
+        assert refused.status and "offline_upgrade" in refused.output
+        assert set() == refused.changed
+
+        control.succeed("playbook", "clussvc.cluster.offline_upgrade")
+
+        assert {"1.0"} == running_releases(control)
+        eventually(lambda: control.cluster("NODE1", "group", "WEB")[0]["state"] == "Online", "WEB", timeout_s=90)

@@ -1,3 +1,14 @@
+- name: Check all nodes before the first is changed
+  hosts: "{{ clussvc_group | default('clussvc') }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Check the functional level
+      ansible.builtin.import_role:
+        name: clussvc.cluster.node
+        tasks_from: check_level
+
 - name: Upgrade clussvc one node at a time
   hosts: "{{ clussvc_group | default('clussvc') }}"
   become: true

@@ -18,7 +18,7 @@ from ..module_utils.command import CHANGE_OPTIONS, ClusterModule
 
 def run(module):
     version = module.cluster("/version")
-    level, highest = version.get("level", 0), version.get("level_max", 0)
+    level, highest = version["level"], version["level_max"]
     if level >= highest:
         return
     module.require_force([f"After functional level {highest} is set, no node can return to an older release."])

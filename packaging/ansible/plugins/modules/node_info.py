@@ -19,6 +19,7 @@ quorum: {description: Whether its service responds and has quorum., type: bool, 
 cluster: {description: The cluster's name., type: str, returned: on a node}
 cluster_id: {description: The cluster's unique ID., type: str, returned: on a node}
 node: {description: The node's name., type: str, returned: on a node}
+level: {description: The cluster's functional level., type: int, returned: if the service responds}
 """
 
 import os
@@ -35,6 +36,8 @@ def run(module):
         return
     module.result.update(machine.identity())
     try:
+        # Release 0.1.0 reports no level.
+        module.result["level"] = module.cluster("/version").get("level", 0)
         status = module.cluster("/status")
     except CommandError:
         return  # A node whose service does not respond is still a node.

@@ -104,7 +104,7 @@ def setback(group, before):
         return "moving"
     if group["state"] == "Pending" or (before.get("state") == "Online" and group["state"] != "Online"):
         return group["state"]
-    health = group.get("health", "ok")  # Release 0.2.0 reports no health.
+    health = group["health"]
     return health if before.get("health") == "ok" and health != "ok" else ""
 
 

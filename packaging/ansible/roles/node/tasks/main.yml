@@ -5,6 +5,9 @@
       Set clussvc_group to the group that lists all nodes of this cluster.
   when: inventory_hostname not in groups.get(clussvc_group, [])
 
+- name: Check the functional level
+  ansible.builtin.import_tasks: check_level.yml
+
 - name: Install clussvc
   ansible.builtin.import_tasks: install.yml
 
