@@ -18,13 +18,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import IO, TYPE_CHECKING, Final
 
-from clussvc.moved_modules import adapt_earlier_process
-
 if TYPE_CHECKING:  # Short-lived processes import this module, and rarely cut anything.
     from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.security.redaction import Redactor
-
-adapt_earlier_process()
 
 CONTEXT_BYTES: Final = 1 << 16
 """How much is read before the end of a file, to recognise a secret that begins there. No property is longer."""

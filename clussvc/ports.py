@@ -350,7 +350,7 @@ class ClusterAccess(Protocol):
         """
 
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
-        """Send a request to this node's NLB host process; :mod:`clussvc.balancer.main` lists the requests.
+        """Send a request to this node's NLB host process; :mod:`clussvc.nlb.host.main` lists the requests.
 
         Raises ClusterError, with the code ``balancer-not-here`` if the resource is not online on this node.
         """

@@ -135,7 +135,6 @@ PATHS = (
 
 OTHER_PATHS = (
     ("log log-*", "5,000 entries, 64 MiB or REPLAY_S_MAX", "compaction; a change of quorum drops the former log"),
-    ("sources-*", "one copy", "the next one replaces it"),
     ("nlb-life-*", "one for each resource", "the sweeper"),
     ("restored.json", "ENTRIES_MAX", "the oldest entry goes"),
     ("/var/log/clussvc-setup.log", "SETUP_LOG_BYTES_MAX", "rotation"),

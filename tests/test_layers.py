@@ -30,10 +30,9 @@ LAYERS = {
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
         "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
-        "nlb.host.control_socket", "monitor", "resources", "servers",
-        "plugin", "packages", "masking", "moved_modules",
+        "nlb.host.control_socket", "monitor", "resources", "plugin", "packages", "masking",
     ),
-    SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing", "migrations"),
+    SERVICE: ("consensus", "nlb.host", "setup", "service", "plugin.testing", "migrations"),
 }  # fmt: skip
 """The components of ``clussvc`` in each layer. A module belongs to the component with the longest matching name.
 ``cluster_cli`` is layer 3."""
@@ -111,11 +110,10 @@ MAY_IMPORT = {
     "plugin": {"resources"},
     "resources": {"plugin", "nlb.nic", "nlb.host.control_socket"},
     # Service.
-    "balancer": {"nlb.host"},
     "plugin.testing": {"service"},
     "migrations": {"consensus", "setup"},
     "setup": {"consensus"},  # A forced start reads and creates replicated logs.
-    "service": {"consensus", "nlb.host", "balancer", "setup", "migrations"},
+    "service": {"consensus", "nlb.host", "setup", "migrations"},
 }
 """The other components of its own layer that a component may import."""
 
@@ -141,7 +139,6 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.admin.own_certificate",
     "clussvc.linux.net.freebind",
     "clussvc.linux.files",
-    "clussvc.linux.process.own_sources",
     "clussvc.linux.syscalls",
     "clussvc.http_server",
     "clussvc.tls",
@@ -246,8 +243,6 @@ def component(module: str) -> tuple[int, str]:
 
 
 def is_allowed(module: str, imported: str) -> bool:
-    if imported == "clussvc.moved_modules":
-        return True  # It only names modules, and must be reachable from the former paths of every layer.
     layer, name = component(module)
     if imported.partition(".")[0] not in PROJECT - {"packaging"}:
         return layer != CORE or imported in PURE_STANDARD_LIBRARY

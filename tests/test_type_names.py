@@ -30,7 +30,6 @@ MAY_NAME_TYPES = (
     # Compatibility with earlier releases and with cluster.exe.
     "clussvc.compat",
     "clussvc.model.aliases",
-    "clussvc.service.database_job_main",
     "cluster_cli.cluster_exe.windows",
     # Network Load Balancing is a subsystem, which its type only starts and stops.
     "clussvc.nlb",

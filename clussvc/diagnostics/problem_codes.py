@@ -27,6 +27,7 @@ NODES: Final = {
     "quorum-unstable": "All members keep losing their leases together, and last did so within 15 minutes.",
     "node-paused": "A node accepts no groups.",
     "service-outside-unit": "The service of the answering node was not started by its systemd unit.",
+    "installed-files-changed": "The files from which the answering node's service runs were replaced or deleted.",
     "node-cloned": "A second machine claims to be a node.",
     "disk-full disk-stuck disk-slow": "A node's data directory is full or read-only, hangs, or is slow.",
     "link-failed": "Heartbeats or connections between two running nodes are lost.",

@@ -182,6 +182,8 @@ class LiveView:
     """The start flag that keeps the node out of the cluster, if any. The service adds it, like ``outside_unit``."""
     outside_unit: bool = False
     """The machine has a systemd unit for the service, which was started in another way."""
+    changed_file: str = ""
+    """An installed file of the running release that was replaced or deleted, if any. The service adds it."""
     catching_up: str = ""
     """The progress of a joining node that replays or receives the replicated log."""
     note: str = ""

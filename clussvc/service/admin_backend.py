@@ -16,6 +16,7 @@ from clussvc.comms.stream_tcp import StreamTransport
 from clussvc.consensus.log_manager import LogManager
 from clussvc.fencing.agents import AgentMetadata, read_metadata
 from clussvc.fencing.catalogue import installed_agents
+from clussvc.linux.process.installation import InstalledFiles
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
@@ -100,6 +101,7 @@ class AdminBackend:
     ) -> None:
         self._read_only_switch = read_only_switch
         self.outside_unit = False
+        self.installed_files = InstalledFiles()
         self._runtime = runtime
         self._node_config = node_config
         self._clock = clock
@@ -128,6 +130,8 @@ class AdminBackend:
             view = replace(view, read_only_switch=self._read_only_switch, note=note, links=())
         if self.outside_unit:
             view = replace(view, outside_unit=True)
+        if changed_file := self.installed_files.changed():
+            view = replace(view, changed_file=changed_file)
         try:
             problems = self._parts.type_problems.problems(self.config())
         except ClusterError:

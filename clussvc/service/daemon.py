@@ -312,16 +312,18 @@ class ClusterService(Runtime):
         )
 
     def _open_hot_restart(self, handover: Handover | None) -> None:
+        files = self._backend.installed_files
         self._hot_restart = HotRestart(
             self._backend,
             self._node_config,
             self._clock,
             handover,
-            lambda: self._file_changed or self._rollback.reverted_reason,
+            lambda: self._file_changed or files.problem or self._rollback.reverted_reason,
         )
         if handover is not None:
             self._core.resume(handover.estate)
             self._monitors.resume(handover.ties)
+            files.watch_release(handover.monitors_release)
             log.info("service.resumed", incarnation=handover.estate.incarnation)
 
     def _make_health_probe(self, inbox: Inbox) -> HealthProber:
@@ -1132,6 +1134,7 @@ class ClusterService(Runtime):
             self._announcer.problem,
             self._metrics.problem,
             self._certificates.problem,
+            self._backend.installed_files.problem,
         )
         missing += self._notifier.problems(self._core.config) if self._core.config is not None else ()
         missing += self._connections.problems()

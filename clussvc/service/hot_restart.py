@@ -21,6 +21,7 @@ from clussvc import codec
 from clussvc.fencing.self_fence import parse_methods
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
 from clussvc.linux.clock import boottime_lead_ms
+from clussvc.linux.process.installation import installed_prefix, releases
 from clussvc.linux.syscalls import memfd_create
 from clussvc.membership.self_fencing import WATCHDOG_S_MIN
 from clussvc.model.errors import ClusterError
@@ -29,7 +30,6 @@ from clussvc.model.tags import tagged
 from clussvc.monitor.client.connection import MonitorDescriptors
 from clussvc.ports import Clock, ClusterAccess
 from clussvc.setup.node_config import NodeConfig
-from clussvc.setup.survey import installed_prefix, releases
 
 VARIABLE: Final = "CLUSSVC_HANDOVER"
 BYTES_MAX: Final = 1 << 30
@@ -117,15 +117,14 @@ class HotRestart:
             for one in parse_methods(self._node_config.self_fence)
         ):
             return f"its watchdog timeout is below {WATCHDOG_S_MIN} s, so the machine might be reset during the restart"
-        if len(set(releases().values())) > 1 and installed_prefix() == Path(sys.prefix):
-            return "another release has replaced the files from which its resource monitors run"
         if self._clock.now_ms() >= self._probed_until_ms:
             try:
-                result = subprocess.run(
-                    [*_program(), "handover"], capture_output=True, timeout=PROBE_TIMEOUT_S, check=True
-                )
+                result = subprocess.run([*_program(), "handover"], capture_output=True, timeout=PROBE_TIMEOUT_S)
             except (OSError, subprocess.SubprocessError) as error:
                 return f"the installed program does not start ({error})"
+            if result.returncode:
+                reason = result.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+                return f"the installed program cannot take over ({reason or f'exit status {result.returncode}'})"
             if result.stdout.decode().strip() != PROTOCOL_VERSION:
                 return "the installed release uses another resource monitor protocol"
             self._probed_until_ms = self._clock.now_ms() + PROBE_VALID_MS

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from clussvc import __version__
+from clussvc.linux.process.installation import resolve_own_release
 from clussvc.linux.requirements import check_platform
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.model.quorum import QuorumKind
@@ -63,6 +64,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command. Exit codes: 0 success or clean stop, 1 a reported error, 2 bad arguments, 70 a broken
     invariant.
     """
+    if arguments is None:
+        resolve_own_release()
     args = list(sys.argv[1:] if arguments is None else arguments)
     if args[:1] == ["demo"]:
         return _demonstrate(args[1:])
@@ -324,9 +327,7 @@ def _run(options: argparse.Namespace) -> int:
     _survive_hangup()
     import structlog
 
-    import clussvc.service.daemon  # noqa: F401 -- load it before the sources are pinned
     from clussvc.eventlog.log import configure
-    from clussvc.linux.process.own_sources import pin_sources
     from clussvc.service.hot_restart import run_again
     from clussvc.setup.bootstrap import service_lock
     from clussvc.setup.start_request import Requester
@@ -341,7 +342,6 @@ def _run(options: argparse.Namespace) -> int:
         if requester.switches:
             options = _parser().parse_args([*_lasting_arguments(options), *requester.switches])
         level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
-        pin_sources(file.run)
         events = configure(file.data / "service.log", level=level, fields={"cluster": file.cluster, "node": file.node})
         log = structlog.get_logger()
         try:
@@ -576,8 +576,10 @@ def _recover(options: argparse.Namespace) -> int:
 
 def _handover(options: argparse.Namespace) -> int:
     import clussvc.service.daemon  # noqa: F401 -- find import errors before the restart, and warm the cache
+    from clussvc.migrations.in_place_restart import check_running_service
     from clussvc.service.hot_restart import PROTOCOL_VERSION
 
+    check_running_service(os.getppid())
     print(PROTOCOL_VERSION)
     return 0
 

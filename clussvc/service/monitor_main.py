@@ -26,7 +26,6 @@ if __name__ == "__main__":
     gc.disable()
 
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
-from clussvc.linux.process.own_sources import pin_sources
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.monitor.calls.workers import STARTS_AT_ONCE
 from clussvc.monitor.failsafe.dirty_marker import mark_clean
@@ -89,8 +88,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
         os.close(options.lease_fd)
     run_directory: Path = options.run_folder.resolve()
     run_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    if options.key_file is not None:  # Only the monitors of a service get it. The others are short-lived.
-        pin_sources(run_directory.parent)
     if isinstance(sys.stdout, io.TextIOWrapper):  # What scripts print would otherwise stay in the buffer.
         sys.stdout.reconfigure(line_buffering=True)
     catalogue = TypeCatalogue()

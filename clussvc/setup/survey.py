@@ -47,25 +47,6 @@ def inventory(directory: Path) -> dict[str, Any]:
     }
 
 
-_CURRENT = Path(sys.prefix).parent / "current"
-
-
-def installed_prefix() -> Path:
-    """Return the Python environment from which a service would start now."""
-    return _CURRENT.resolve() if _CURRENT.is_symlink() and _CURRENT.parent.name == "clussvc" else Path(sys.prefix)
-
-
-def releases() -> dict[str, str]:
-    """Return the release that ``runs`` and the one that is ``installed``. The Debian package keeps them side
-    by side.
-    """
-    from importlib import metadata
-
-    if _CURRENT.is_symlink() and _CURRENT.parent.name == "clussvc":
-        return {"runs": Path(sys.prefix).name, "installed": installed_prefix().name}
-    return {"runs": __version__, "installed": metadata.version("clussvc")}
-
-
 def survey() -> None:
     """Run ``clussvc survey``: answer each JSON request on standard input. The topics are ``facts``, ``clock``,
     ``host``, ``listen`` and ``ways`` (network path tests).

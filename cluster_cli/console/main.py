@@ -24,7 +24,6 @@ from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
 from clussvc.http_server import HttpServer, Limits, Request, Response
 from clussvc.linux.net.freebind import listen_early
-from clussvc.linux.process.own_sources import pin_sources
 from clussvc.model.errors import ClusterError
 from cluster_cli.console import api
 from cluster_cli.console.confinement import take_standard_streams
@@ -279,7 +278,6 @@ def main() -> None:
         Path("/proc/self/oom_score_adj").write_text("0")
     orders, replies = take_standard_streams()
     settings = json.loads(orders.readline())
-    pin_sources(Path(settings["run"]))
     try:
         console = Console(settings)
     except (OSError, ValueError, OverflowError, ClusterError) as error:

@@ -37,9 +37,9 @@ from cluster_cli.session import CommandFailed, Session
 
 SHIPPED: Final = Path(__file__).parent
 SCRIPTS: Final = (
-    # Configurations store this path. A package's own directory changes with every release, so it provides a link.
+    # Configurations store this path. Every release has a directory of its own, so an installation provides a link.
     Path("/usr/share/clussvc/scripts")
-    if SHIPPED.is_relative_to("/usr/lib/clussvc")
+    if SHIPPED.is_relative_to("/usr/lib/clussvc") or SHIPPED.is_relative_to("/opt/clussvc")
     else SHIPPED.parents[1] / "resource_scripts"
 )
 ADDED: Final = Path("/etc/clussvc/templates")

@@ -110,7 +110,7 @@ add_integration() {
     mkdir -p "$tree"/{usr/lib/systemd/system,etc/clussvc/extensions}
     local unit
     for unit in clussvc.service clussvc-witness.service; do
-        sed '1,2d; s|/opt/clussvc/bin|/usr/bin|' "packaging/$unit" >"$tree/usr/lib/systemd/system/$unit"
+        sed '1,2d; s|/opt/clussvc/current/bin|/usr/bin|' "packaging/$unit" >"$tree/usr/lib/systemd/system/$unit"
     done
     install -Dt "$tree/usr/lib/firewalld/services" packaging/firewalld/clussvc.xml
     install -Dt "$tree/etc/needrestart/conf.d" packaging/needrestart/clussvc.conf

@@ -46,7 +46,7 @@ def python(root, code):
     return subprocess.check_output([root / "usr/lib/clussvc/current/bin/python", "-Ic", code], text=True)
 
 
-@pytest.mark.parametrize("old", [OLD_PACKAGE, OLD_PIP])
+@pytest.mark.parametrize("old", [OLD_PACKAGE, OLD_PIP, OLD_PIP.replace("/lib/", "/current/lib/")])
 def test_added_modules_are_found_after_all_others(root, old):
     write(root / old, "marker/__init__.py", "clussvc/__init__.py", "replaced.py", text="print(__name__)")
     write(root / old, "marker-1.dist-info/entry_points.txt", text="[clussvc.resource_types]\nMarker = marker")

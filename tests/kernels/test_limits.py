@@ -90,7 +90,8 @@ class Program:
 
 @pytest.fixture(scope="module")
 def service():
-    Path("/opt/clussvc").symlink_to(sys.prefix)
+    Path("/opt/clussvc").mkdir()
+    Path("/opt/clussvc/current").symlink_to(sys.prefix)
     unit = Path("/etc/systemd/system/clussvc.service")
     unit.write_text((REPOSITORY / "packaging/clussvc.service").read_text() + STAND_IN)
     systemctl("daemon-reload")

@@ -26,16 +26,13 @@ from clussvc.operations.jobs import run_job
 from clussvc.packages import discovery, guard
 from clussvc.plugin.metrics import counter, gauge, publish_metrics
 from clussvc.resources.sdk.figures import local_metrics
-from clussvc.service.queries.jobs import answer_job
 from clussvc.service.resource_types.package_check import package_problems
 from cluster_cli import completion
 from cluster_cli.console.session import PageSession
 from cluster_cli.http_api import openapi
 from tests.cli.console_server.test_commands import Page
-from tests.cli.fake_access import FakeAccess
 from tests.cli.http_api.support import served_api
 from tests.plugins.example_package import COMMANDS, JournalCluster, forget, installed
-from tests.waiting import wait_until
 
 NAME = "LOG Journal"
 
@@ -320,27 +317,6 @@ def test_a_coordinator_without_the_package_reports_it(cluster, package, monkeypa
 
     shown = cluster.command("cluster operation show 1").output
     assert "the coordinator NODE1 cannot run it. No plug-in provides Journal. Install its package" in shown
-
-
-@pytest.mark.suite("adapters")
-@pytest.mark.parametrize(
-    ("topic", "module", "start", "code"),
-    [
-        ("database job", "database_job_main", {"job": "replica.other", "other_values": {}}, "not-supported"),
-        ("domain job", "domain_job_main", {"job": "record", "mount_point": "", "aliases": []}, "no-provider"),
-    ],
-)
-def test_the_jobs_of_release_0_3_0_reach_their_packages(tmp_path, topic, module, start, code):
-    """An earlier node asks with its topic, and an earlier service starts its module."""
-    request = {**start, "arguments": {}, "values": {"StateFolder": "relative"}}
-    argv = [sys.executable, "-m", f"clussvc.service.{module}", tmp_path / "state.json"]
-    access, question = FakeAccess(), {"topic": topic, "id": "0" * 8, "start": request}
-
-    subprocess.run(argv, input=json.dumps(request), text=True, check=True)
-    wait_until(lambda: "progress" not in answer_job(access, tmp_path, question)["state"])
-
-    assert json.loads((tmp_path / "state.json").read_text())["code"] == code
-    assert answer_job(access, tmp_path, question)["state"]["code"] == code
 
 
 def test_only_a_check_can_name_a_type_in_place_of_a_resource(cluster):

@@ -73,7 +73,7 @@ def boot_lan(
 def form_cluster(lan: Lan, options: str = "") -> None:
     """Install the working tree on machines with the host's root directory, and form a cluster of all of them."""
     programs = REPOSITORY / ".venv" / "bin"
-    unit = (REPOSITORY / "packaging" / "clussvc.service").read_text().replace("/opt/clussvc/bin", str(programs))
+    unit = (REPOSITORY / "packaging" / "clussvc.service").read_text().replace("/opt/clussvc/current/bin", str(programs))
     for machine in lan.hosts.values():
         machine.write("/etc/systemd/system/clussvc.service", unit)
         machine.sh(f"ln -sf {programs}/cluster {programs}/clussvc {programs}/nlb /usr/bin/")

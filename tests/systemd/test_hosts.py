@@ -40,7 +40,8 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Host]]:
     with three_machines(directory, Path("/"), directory) as network:
         hosts = list(network.hosts.values())
         for number, host in enumerate(hosts, 1):
-            host.sh(f"ln -s {sys.prefix} /opt/clussvc; ln -sf /opt/clussvc/bin/clus* /usr/bin/")
+            host.sh(f"mkdir /opt/clussvc; ln -s {sys.prefix} /opt/clussvc/current")
+            host.sh("ln -sf /opt/clussvc/current/bin/clus* /usr/bin/")
             host.write("/etc/systemd/system/clussvc.service", (REPOSITORY / "packaging/clussvc.service").read_text())
             host.install(UNITS)
             if number == 1:

@@ -18,7 +18,8 @@ PROGRAMS = Path(sys.executable).parent
 @pytest.fixture(scope="module")
 def installed(machine: Machine) -> Machine:
     """A machine with the product's unit installed as in the quickstart."""
-    machine.run("ln", "--symbolic", str(PROGRAMS.parent), "/opt/clussvc", check=True)
+    machine.run("mkdir", "/opt/clussvc", check=True)
+    machine.run("ln", "--symbolic", str(PROGRAMS.parent), "/opt/clussvc/current", check=True)
     machine.write(UNIT, (REPOSITORY / "packaging" / "clussvc.service").read_text())
     machine.run("systemctl", "daemon-reload", check=True)
     return machine

@@ -193,7 +193,7 @@ def test_a_job_that_two_resources_activate_runs_with_either(machine: Machine, dr
 def test_the_unit_file_alone_ends_every_kind_when_the_service_is_killed(machine: Machine, driver: Driver) -> None:
     """``clussvc release`` may take longer than a failover, so it never finishes here."""
     unit = (REPOSITORY / "packaging/clussvc.service").read_text()
-    machine.install({"clussvc.service": re.sub(r"/opt/clussvc/bin/clussvc \w+", "sleep 1000", unit)})
+    machine.install({"clussvc.service": re.sub(r"/opt/clussvc/current/bin/clussvc \w+", "sleep 1000", unit)})
     machine.run("systemctl", "start", "clussvc", check=True)
     for kind in KINDS:
         driver.renew_lease()

@@ -65,6 +65,20 @@ def unit_problems(snapshot: Snapshot) -> Iterator[Problem]:
         )
 
 
+def installation_problems(snapshot: Snapshot) -> Iterator[Problem]:
+    """Report that the files from which the service of the answering node runs were replaced or deleted."""
+    if snapshot.view.changed_file:
+        name = snapshot.config.node_name(snapshot.view.node)
+        yield of_node(name)(
+            code="installed-files-changed",
+            summary=f"the installed files of {name} have changed under its running service",
+            cause=f"{snapshot.view.changed_file} was replaced or deleted, so the service and its resource monitors may "
+            "fail when they load more code",
+            next_step="Install each release in a directory of its own. When the node's groups can move or stop, "
+            "run on it: systemctl restart clussvc",
+        )
+
+
 def _read_only(snapshot: Snapshot) -> Problem:
     name = snapshot.config.node_name(snapshot.view.node)
     return of_cluster(snapshot.config)(

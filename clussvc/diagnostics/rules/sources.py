@@ -62,6 +62,7 @@ RULES: Final[tuple[Rule, ...]] = (
     operation_problems.stalled_operations,
     node_problems.deletion_problems,
     node_problems.unit_problems,
+    node_problems.installation_problems,
     node_problems.maintenance_problems,
     recovery_problems.recovery_problems,
 )

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import gc
 import json
 import os
 import selectors
@@ -27,6 +28,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
+
+if __name__ == "__main__":
+    # Imports create almost no garbage, and searching for it would take a tenth of the start-up time.
+    gc.disable()
 
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.syscalls import boottime_ms
@@ -305,4 +310,6 @@ def _raise_priority() -> None:
 
 
 if __name__ == "__main__":
+    gc.freeze()
+    gc.enable()
     sys.exit(main())

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from clussvc import masking
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.installation import releases
 from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
 from clussvc.model.config import Config
@@ -49,7 +50,6 @@ from clussvc.patching.values.settings import PatchSettings, patch_settings
 from clussvc.patching.values.stored_report import read_report
 from clussvc.ports import ClusterAccess
 from clussvc.service.queries.node_query import machine_up_ms
-from clussvc.setup.survey import releases
 
 RUNS_KEPT: Final = 10
 OUTPUT_BYTES: Final = 8_192
@@ -230,7 +230,7 @@ def _request(access: ClusterAccess, run: Operation, path: Path, settings: PatchS
 
 
 def _launch(path: Path, unit: str) -> str:
-    argv = [sys.executable, "-m", "clussvc.service.patching.job_main", str(path)]
+    argv = [sys.executable, "-m", "clussvc.patching.node.job_main", str(path)]
     if not unit:
         process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, start_new_session=True)
         threading.Thread(target=process.wait, name="job", daemon=True).start()

@@ -71,6 +71,7 @@ from clussvc.fencing.armed_record import read_armed
 from clussvc.groups.providers import host_mounts, readiness_values
 from clussvc.linux import archives
 from clussvc.linux.net.link_timers import link_timer_facts
+from clussvc.linux.process.installation import releases
 from clussvc.linux.process.procfs import stat_fields
 from clussvc.linux.storage.mounts import mount_problems
 from clussvc.linux.storage.multipath.gate import path_problems
@@ -100,7 +101,7 @@ from clussvc.service.queries.probes import answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.setup.node_config import NodeConfig
-from clussvc.setup.survey import inventory, releases
+from clussvc.setup.survey import inventory
 
 CONCURRENT_MAX: Final = 4
 """Maximum number of queries that a node answers at once. It sends queries to four times as many nodes at once."""

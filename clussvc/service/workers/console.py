@@ -132,7 +132,6 @@ class ConsoleManager:
         self._served_hosts = ClusterHosts()
         self._settings, file, port = self._wanted, self._node_config, self._wanted["ConsolePort"]
         own: dict[str, object] = {"host": file.addresses[0], "port": port or DEFAULT_PORT, "cluster": file.cluster_id}
-        own["run"] = str(file.run)
         own["stays"] = _is_permanent(self._settings)
         self._request({**self._settings, **own, "socket": str(file.socket), "keys": str(file.keys)})
 

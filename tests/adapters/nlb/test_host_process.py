@@ -90,7 +90,7 @@ class Process:
         self.log = (directory / f"log-{resource}").open("wb")
         self.popen: subprocess.Popen[bytes] = cable.here.call(
             subprocess.Popen,
-            [sys.executable, "-m", "clussvc.balancer.main", "--resource", resource, "--interface", interface],
+            [sys.executable, "-m", "clussvc.nlb.host.main", "--resource", resource, "--interface", interface],
             env={**os.environ, "CLUSSVC_RUN": str(directory / "monitor")},
             stdout=self.log,
             stderr=self.log,

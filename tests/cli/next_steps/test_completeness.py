@@ -33,7 +33,7 @@ NOT_SHOWN = {
 
 def covered_codes():
     codes = set()
-    for path in (ROOT / "tests").rglob("test_*.py"):
+    for path in (*(ROOT / "tests").rglob("test_*.py"), *(ROOT / "tests").rglob("check_*.py")):
         if re.search(r"(@|mark\.)covers\(", path.read_text()):
             module = importlib.import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))
             tests = [test for name, test in vars(module).items() if name.startswith("test_")]

@@ -1,1 +1,1 @@
-"""Patch runs and jobs that pass between releases."""
+"""Patch runs that pass between releases."""

@@ -17,9 +17,10 @@ prepare_store(Witness(path="witness://127.0.0.1", token="0" * 16), sys.argv[1], 
 
 def test_the_daemon_runs_unprivileged_and_accepts_credentials_that_root_adds(machine):  # noqa: F811
     def add(name):
-        return machine.run("/opt/clussvc/bin/clussvc", "witness", "add", name, check=True).stdout
+        return machine.run("/opt/clussvc/current/bin/clussvc", "witness", "add", name, check=True).stdout
 
-    machine.run("ln", "--symbolic", str(PROGRAMS.parent), "/opt/clussvc", check=True)
+    machine.run("mkdir", "/opt/clussvc", check=True)
+    machine.run("ln", "--symbolic", str(PROGRAMS.parent), "/opt/clussvc/current", check=True)
     machine.write(f"/etc/systemd/system/{UNIT}", (REPOSITORY / "packaging" / UNIT).read_text())
     assert "" == machine.run("systemd-analyze", "verify", UNIT).stderr
     before = add("before")

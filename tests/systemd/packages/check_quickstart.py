@@ -62,6 +62,7 @@ def install(machine, archive, source, umask):
     blocks = [text for _, text in code_blocks(PAGES / "installation.md")]
     archive.run_on(machine, "install", "-y", "python3")  # The quickstart's web server.
     machine.sh("cp /srv/dist/clussvc* .")
+    variables = ""
     for piece in BLOCKS[source]:
         (block,) = [text for text in blocks if piece in text]
         for command in split_commands(block):
@@ -69,8 +70,10 @@ def install(machine, archive, source, umask):
                 archive.run_on(machine, "install", "-y", *packages[1].split())
             elif command.startswith("umask "):
                 umask = command.split()[1]  # It lasts for this login. The quickstart is followed in another.
+            elif command.startswith("release="):
+                variables = f"{command}; "
             elif not command.startswith(("dnf ", "zypper ")):
-                exit_code, output = shell(machine, command.replace("URL", "file:///srv/dist/clone"), umask)
+                exit_code, output = shell(machine, variables + command.replace("URL", "file:///srv/dist/clone"), umask)
                 assert 0 == exit_code, f"{command}\n{output}"
 
 

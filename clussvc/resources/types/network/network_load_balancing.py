@@ -1,6 +1,6 @@
 """Network Load Balancing (NLB) resource type: makes this node a host of an NLB cluster while it is online.
 
-Online starts the *host process* (``clussvc.balancer.main``) and waits until it participates: it has its configuration
+Online starts the *host process* (``clussvc.nlb.host.main``) and waits until it participates: it has its configuration
 from the service, its filter is attached to the interface, and the other hosts have been detected or have timed out.
 Everything that makes the machine a host ends with that process. It holds the filter by a descriptor, MAC addresses and
 multicast groups by sockets, and virtual addresses by a lifetime of three seconds. The kernel's interface settings do
@@ -63,7 +63,7 @@ SERVER_STOP_NOTICE_S: Final = 1.0
 """Time for the start of a server's stop to reach the host process through the replicated log."""
 STOP_GRACE_MS: Final = 2_000
 """Time for the host process to announce that it is leaving. It takes a few milliseconds."""
-HOST_PROCESS: Final = "clussvc.balancer.main"
+HOST_PROCESS: Final = "clussvc.nlb.host.main"
 
 
 def _nlb_property(

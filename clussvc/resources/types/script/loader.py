@@ -29,7 +29,7 @@ _OPEN_MISCALLED: Final = ("TypeError: open() takes 1 positional", "TypeError: op
 
 _BUNDLED: Final = GuardedPath(__file__).parents[4] / "resource_scripts"
 _IN_AN_INSTALLATION: Final = re.compile(
-    r"(/usr/lib/clussvc/[^/]+|/opt/clussvc)/lib(64)?/python3[.\d]+/site-packages/resource_scripts/\w+\.py"
+    r"(/usr/lib|/opt)/clussvc(/[^/]+)?/lib(64)?/python3[.\d]+/site-packages/resource_scripts/\w+\.py"
 )
 """Paths of bundled scripts that templates have stored. They contain the version of the package or of Python."""
 

@@ -10,7 +10,7 @@ PACKAGE = "/usr/lib/clussvc/0.2.0-1/lib/python3.11/site-packages/resource_script
 PIP = "/opt/clussvc/lib/python3.9/site-packages/resource_scripts"
 
 
-@pytest.mark.parametrize("directory", [PACKAGE, PIP])
+@pytest.mark.parametrize("directory", [PACKAGE, PIP, PIP.replace("/lib/", "/0.6.0/lib/")])
 def test_bundled_script_is_found_under_its_former_path(directory):
     assert (SCRIPTS / "redis.py").read_bytes() == read_script(f"{directory}/redis.py")
     # This script starts its own file as the server.

@@ -1,1 +1,0 @@
-"""Former path of :mod:`clussvc.deployment.handler`."""

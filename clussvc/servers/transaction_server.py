@@ -1,6 +1,0 @@
-"""Former path of :mod:`clussvc.resources.types.transactions.coordinator_main`."""
-
-import runpy
-
-if __name__ == "__main__":
-    runpy.run_module("clussvc.resources.types.transactions.coordinator_main", run_name="__main__")
