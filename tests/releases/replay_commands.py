@@ -1,10 +1,9 @@
 """Run the command scenarios in a directory, and print the interface that they exercise as JSON.
 
-The program runs in every release, with that release's own test helpers, so it uses only names that all of them have.
+The program also runs in the previous release, with that release's test helpers, so it uses only names that both have.
 """
 
 import contextlib
-import importlib
 import inspect
 import itertools
 import json
@@ -14,6 +13,7 @@ import tempfile
 from pathlib import Path
 
 from clussvc.admin.client import ClusterClient
+from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.server import AdminServer
 from tests.cli import fake_access, test_screens
 
@@ -50,16 +50,12 @@ def table_lines(output):
 
 def method_arguments():
     """Return the argument names of each Pyro5 method."""
-    try:
-        handlers = importlib.import_module("clussvc.admin.handlers.registry").HANDLERS
-    except ImportError:
-        handlers = importlib.import_module("clussvc.admin.objects").SERVANTS
     for name in ("PostgreSQL", "Mirror", "FileServer"):
         with contextlib.suppress(KeyError):
-            handlers[name]  # The handlers of packages are loaded on first use.
+            HANDLERS[name]  # The handlers of packages are loaded on first use.
     return {
         f"{name}.{method}": list(inspect.signature(function).parameters)
-        for name, handler in handlers.items()
+        for name, handler in HANDLERS.items()
         for method, function in inspect.getmembers(handler, lambda each: getattr(each, "_pyroExposed", False))
     }
 
@@ -83,7 +79,7 @@ def main(scenarios, steps):
 
     ClusterClient.call_once = recording
     for path in sorted(Path(scenarios).glob("*.txt")):
-        few_types = path.stem in getattr(test_screens, "LISTS_TYPES", ())
+        few_types = path.stem in test_screens.LISTS_TYPES
         access = fake_access.FakeAccess(types=fake_access.FIRST_TYPES) if few_types else fake_access.FakeAccess()
         with tempfile.TemporaryDirectory() as name, AdminServer(access, Path(name, "s")):
             output = []

@@ -1,4 +1,4 @@
-"""The examples and Python names in the documentation of the previous release work with this release."""
+"""The guides, examples and Python names in the documentation of the previous release work with this release."""
 
 from __future__ import annotations
 
@@ -7,9 +7,14 @@ import functools
 import importlib
 import importlib.util
 import inspect
+import os
 import re
 import shlex
+import shutil
 import socket
+import subprocess
+import sys
+from dataclasses import fields
 
 import pytest
 
@@ -24,6 +29,10 @@ from tests.adapters.resources.conftest import Driver, spec
 from tests.cli.fake_access import FakeAccess
 from tests.docs import test_examples as checks
 from tests.docs.pages import code_blocks, code_spans, prose
+from tests.guides import test_guides as guides
+from tests.guides.catalog import GUIDES, Guide
+from tests.guides.test_guides import runner  # noqa: F401 -- a fixture
+from tests.plugins.test_example import run_tests
 from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
@@ -46,6 +55,17 @@ LACKS_THE_FIRST_WORD = {
     "nlb stop FARM [NODE]",
 }
 """The command reference means 'cluster nlb ...'."""
+
+REMOVED = {"cluster upgrade defaults"}
+"""The commands whose removal the changelog announces."""
+
+UPGRADE_STEPS = {
+    r"--template (application|container)\b(?!.*user=)": r"\g<0> user=root",
+    r"cluster config backup \S+\.zip": r"\g<0> --unencrypted",
+    r"setup-backups \w+ --repository \S+": r"\g<0> --unencrypted",
+    r"cluster resource unset DB SecretProperties": r"\g<0> --force",
+}
+"""What the changelog tells the readers of the guides to change."""
 
 TITLES = {
     "script": "store.py",
@@ -95,7 +115,7 @@ def test_commands_parse_and_name_existing_types_and_properties(old):
             failures[line] = error
 
     assert len(lines) > 100
-    assert set(failures) == LACKS_THE_FIRST_WORD, failures
+    assert set(failures) == LACKS_THE_FIRST_WORD | REMOVED, failures
 
 
 def test_node_configuration_file_loads(old, tmp_path):
@@ -141,19 +161,55 @@ def test_example_quorum_type_is_a_complete_class(old):
     assert not inspect.isabstract(names["LockedFile"])
 
 
-def test_modules_named_in_documents_or_started_with_dash_m_exist(old):
+def test_modules_named_in_documents_exist(old):
     named = {name for page in pages(old) for name in re.findall(r"\bclussvc(?:\.\w+)+", page.read_text())}
-    started = {
-        ".".join(path.relative_to(old).with_suffix("").parts)
-        for package in ("clussvc", "cluster_cli")
-        for path in (old / package).rglob("*.py")
-        if '__name__ == "__main__"' in path.read_text()
-        and re.search(r"main|servers/|service/", str(path.relative_to(old)))
-    }
-    modules = {name for name in named if (old / f"{name.replace('.', '/')}.py").exists()} | started
+    modules = {name for name in named if (old / f"{name.replace('.', '/')}.py").exists()}
 
-    assert "clussvc.service.monitor_main" in modules
+    assert modules
     assert [name for name in sorted(modules) if importlib.util.find_spec(name) is None] == []
+
+
+@pytest.mark.suite("releases")
+def test_example_plug_in_passes_its_tests(old, tmp_path):
+    source = shutil.copytree(old / "examples/static-site", tmp_path / "source")
+    offline = ("--no-index", "--no-build-isolation", "--no-deps", "--no-cache-dir", "--disable-pip-version-check")
+    subprocess.run([sys.executable, "-m", "pip", "install", *offline, "-t", tmp_path / "site", source], check=True)
+
+    done = run_tests(tmp_path)
+
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+class OldGuide(Guide):
+    """A guide with the text of the previous release, after the upgrade steps. Samples of output are not compared."""
+
+    @property
+    def path(self):
+        return released(PREVIOUS.commit) / "docs" / self.page
+
+    @property
+    def text(self):
+        text = re.sub(r"<!-- (whole )?output -->", "", super().text)
+        for pattern, replacement in UPGRADE_STEPS.items():
+            text = re.sub(pattern, replacement, text)
+        return text
+
+
+@functools.cache
+def old_guide(guide):
+    values = {field.name: getattr(guide, field.name) for field in fields(guide)}
+    return OldGuide(**values | {"after": guide.after and old_guide(guide.after)})
+
+
+@pytest.mark.suite("releases")
+@pytest.mark.namespaces
+@pytest.mark.skipif(os.geteuid() != 0, reason="the lab needs root")
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
+def test_guide_works_as_written(runner, guide):  # noqa: F811
+    if not old_guide(guide).path.exists():
+        pytest.skip("the previous release has no such page")
+
+    guides.test_guide_works_as_written(runner, old_guide(guide))
 
 
 def missing_names(definitions, today):

@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY
-from tests.releases.exemptions import assert_exactly_exempt
 from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
@@ -83,4 +82,6 @@ def test_tables_and_json_are_those_of_the_release(old_and_new, part):
 
     assert len(old) > 300
     patterns = CHANGED_OUTPUT.get(part, ())
-    assert_exactly_exempt(sorted(old - new), {pattern: re.compile(pattern).search for pattern in patterns})
+    changed = sorted(old - new)
+    assert [line for line in changed if not any(re.search(pattern, line) for pattern in patterns)] == []
+    assert [pattern for pattern in patterns if not any(re.search(pattern, line) for line in changed)] == []
