@@ -26,10 +26,10 @@ from clussvc.patching.node import host, packages
 from clussvc.patching.node.managers import zypper
 from clussvc.patching.node.managers.base import PackageManager
 from clussvc.patching.node.saved_updates import load_updates, save_updates
-from clussvc.patching.rules.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 from clussvc.patching.values.inventory import Updates
 from clussvc.patching.values.jobs import Action, JobPhase, JobRequest, JobState, without_nulls
 from clussvc.patching.values.sentences import listed
+from clussvc.patching.values.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 from clussvc.service.priority import reset_priority
 
 LOG_BYTES_MAX: Final = 1 << 20

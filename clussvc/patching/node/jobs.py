@@ -31,7 +31,6 @@ from clussvc.operations.typed_state import from_json, to_json
 from clussvc.patching.node import host, packages
 from clussvc.patching.node.earlier_jobs import EarlierJobs, record_command
 from clussvc.patching.node.saved_updates import load_updates
-from clussvc.patching.rules.upgrades import is_upgrade_unfinished
 from clussvc.patching.values.inventory import Inventory
 from clussvc.patching.values.jobs import (
     Action,
@@ -48,6 +47,7 @@ from clussvc.patching.values.jobs import (
 from clussvc.patching.values.runs import patch_runs
 from clussvc.patching.values.settings import PatchSettings, patch_settings
 from clussvc.patching.values.stored_report import read_report
+from clussvc.patching.values.upgrades import is_upgrade_unfinished
 from clussvc.ports import ClusterAccess
 from clussvc.service.queries.node_query import machine_up_ms
 

@@ -16,10 +16,10 @@ from clussvc.operations.kind import Plan, Planner
 from clussvc.operations.typed_state import from_json
 from clussvc.patching.operations import steps, stored_state
 from clussvc.patching.operations.state import Limits, PatchState, RebootPolicy, obstacle_key
-from clussvc.patching.rules.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 from clussvc.patching.values.jobs import HostFacts
 from clussvc.patching.values.sentences import joined, listed
 from clussvc.patching.values.stored_report import OpenTurn
+from clussvc.patching.values.upgrades import UNFINISHED_UPGRADE, upgrades_clussvc
 
 if TYPE_CHECKING:
     from clussvc.patching.results import PlannedNode

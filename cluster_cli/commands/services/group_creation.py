@@ -59,7 +59,7 @@ def from_template(
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     others = [change.argument("name") for change in resources if change.is_a(api.group.create)]
     try:
-        findings = session.call(api.insight.validate([name, *others]))
+        findings = _findings(session, [name, *others])
     except (ClusterError, CommandRefused):
         advice = "Group '{name}' was created, but not validated or started. Check it with: {check}"
         session.advise(Message(advice, name=name, check=command("validate", name)))
@@ -93,6 +93,10 @@ def _resources(
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
     return templates.with_mirror(session, changes, given)
+
+
+def _findings(session: Session, groups: Sequence[str]) -> Sequence[Mapping[str, Any]]:
+    return session.call(api.insight.validate([*groups]))
 
 
 def _created_screen(session: Session, name: str, findings: Sequence[Mapping[str, Any]]) -> Screen:
