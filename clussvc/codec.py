@@ -12,9 +12,8 @@ Invariants:
 * Decoding any input returns a value or raises ClusterError. Its memory use is bounded by a small multiple of the input
   size, which every caller limits.
 
-Fields with defaults may be absent, so data written by an older release stays readable after an upgrade. A proposal
-carries the lowest format version that has all its fields, so an older release can read every proposal that uses nothing
-new. :mod:`clussvc.global_update.format_versions` lists what each version added.
+Fields with defaults may be absent, so data written by an older release stays readable after an upgrade. The first byte
+of a proposal is its format version (:mod:`clussvc.global_update.format_versions`).
 """
 
 from __future__ import annotations
@@ -30,18 +29,19 @@ from typing import Any, Final, TypeVar, Union, get_args, get_origin
 import msgspec
 
 from clussvc.global_update.format_versions import (
+    BASE_FORMAT,
     LATER_FIELDS,
     declarations_in,
-    format_of_proposal,
+    format_of,
     later_defaults,
-    new_fields_of,
+    optional_fields_of,
 )
 from clussvc.global_update.recent_requests import without_prose
 from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.levels import FORMAT_OF_LEVEL
+from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
 from clussvc.model.messages import encodable
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.resources.resource_type import (
@@ -54,9 +54,13 @@ from clussvc.model.resources.resource_type import (
 from clussvc.model.tags import find_tag, tag_of
 
 FORMAT_VERSION: Final = 1
-"""The first byte of every encoded value, except proposals that use a newer field."""
+"""The first byte of every encoded value, except proposals and newer configurations."""
 
-PROPOSAL_VERSION_MAX: Final = FORMAT_OF_LEVEL[-1]
+CONFIG_VERSION: Final = 2
+CONFIG_VERSION_LEVEL: Final = 5
+"""From this level on, a configuration begins with CONFIG_VERSION, so that an older release refuses it."""
+
+PROPOSAL_VERSION_MAX: Final = FORMAT_OF_LEVEL[LEVEL_MAX]
 """The newest format version of proposals."""
 
 VALUE_BYTES_MAX: Final = 64 * 1024
@@ -103,7 +107,7 @@ def encode_proposal(proposal: Proposal) -> bytes:
         message.append(proposal.author)
     data = None
     try:
-        data = _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=format_of_proposal(proposal))
+        data = _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=format_of(proposal.update))
     finally:
         if (data is None or _LARGE_NUMBER.search(data)) and not _numbers_fit(proposal):
             raise ClusterError("not-encodable", f"{tag} contains a number of more than 63 bits; use a smaller one")
@@ -125,7 +129,7 @@ def decode_proposal(data: bytes) -> Proposal:
         proposal = Proposal(
             request=request, proposer=proposer, at_ms=at_ms, update=_decode_update(tag, raw, 0), author=author
         )
-        if format_of_proposal(proposal) > data[0]:
+        if format_of(proposal.update) > max(data[0], BASE_FORMAT):
             # A release that knows only that format version would skip the field and apply a different update.
             raise _MalformedError(f"{tag} has a field that format version {data[0]} does not have")
         if _LARGE_NUMBER.search(data) and not _numbers_fit(proposal):
@@ -140,7 +144,7 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
             raise ClusterError("not-encodable", f"batches of updates are nested deeper than {BATCH_DEPTH_MAX}")
         return "WholeBatch" if update.whole else "Batch", [_update_parts(each, depth + 1) for each in update.updates]
     tag = tag_of(type(update))
-    unused = {name for name in new_fields_of(tag) if not getattr(update, name)}
+    unused = {name for name in optional_fields_of(tag) if not getattr(update, name)}
     if not unused and not declarations_in(update):
         return tag, update
     used = (field.name for field in fields(update) if field.name not in unused)
@@ -168,7 +172,8 @@ def encode_config(config: Config) -> bytes:
 
     Raises ClusterError(``too-large``, ``not-encodable``) like encode_proposal.
     """
-    return _encode(_without_unused_fields(config), "the configuration", CONFIG_BYTES_MAX)
+    version = CONFIG_VERSION if config.level >= CONFIG_VERSION_LEVEL else FORMAT_VERSION
+    return _encode(_without_unused_fields(config), "the configuration", CONFIG_BYTES_MAX, version=version)
 
 
 def decode_config(data: bytes) -> Config:
@@ -177,7 +182,7 @@ def decode_config(data: bytes) -> Config:
     Raises ClusterError: ``malformed-configuration``, or ``unknown-form`` for an unknown format version.
     """
     with _DecodeGuard("configuration") as guard:
-        config = _decoder(Config).decode(guard.payload(data, CONFIG_BYTES_MAX))
+        config = _decoder(Config).decode(guard.payload(data, CONFIG_BYTES_MAX, newest=CONFIG_VERSION))
         assert isinstance(config, Config)
     return config
 
@@ -197,7 +202,7 @@ def digest_of(*parts: object) -> bytes:
 
 
 def _without_unused_fields(value: object) -> object:
-    """Return part of the configuration without the unused fields that older releases do not have."""
+    """Return part of the configuration without the later fields that have their default."""
     if isinstance(value, _PLAIN_TYPES):
         return value
     if not _has_later_fields(value):

@@ -21,7 +21,7 @@ _ATTRACTS_CLIENTS: Final = frozenset((Capability.PUBLISHES_ADDRESSES, Capability
 
 def should_be_autonomous(config: Config, group: Group) -> bool:
     """Return whether the settings of a group let it run without quorum."""
-    if config.level < AUTONOMY_LEVEL or group.quorum_required == REQUIRED:
+    if group.quorum_required == REQUIRED:
         return False
     if group.quorum_required == AUTOMATIC and not has_balancer(config.resources_of(group.id)):
         return False

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.autonomy.setting import AUTONOMY_LEVEL, NOT_REQUIRED, REQUIRED, obstacle, should_be_autonomous
+from clussvc.autonomy.setting import NOT_REQUIRED, obstacle, should_be_autonomous
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.global_update.result import Accepted, Result, event_records, with_groups
 from clussvc.global_update.updates import ReportStates, SetGroupProperties, Update
@@ -19,20 +19,11 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.nlb.balancers import has_balancer
-
-
-def with_former_guarantee(config: Config) -> Config:
-    """Return the configuration in which the farms of an earlier functional level go on requiring quorum."""
-    farms = (group for group in config.parallel_groups if has_balancer(config.resources_of(group.id)))
-    return with_groups(config, [replace(group, quorum_required=REQUIRED) for group in farms])
 
 
 def enforce_autonomy(before: Config, result: Accepted, update: Update) -> Result:
     """Complete an accepted update, or refuse it if a group with QuorumRequired=0 would need quorum."""
     config = result.config
-    if config.level < AUTONOMY_LEVEL:
-        return result
     records = list(result.records)
     for group in _affected_groups(before, config, update):
         is_autonomous = should_be_autonomous(config, group)

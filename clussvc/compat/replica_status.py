@@ -8,9 +8,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.model.resources.durability import DELAYED, REMARK_PREFIX
-from clussvc.model.resources.replicas import NOT_STREAMING, PROGRESS_MARK
+from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING, PROGRESS_MARK
 
 IS_PRIMARY: Final = "is the primary"
 IN_SYNC: Final = "is in sync"
@@ -37,9 +36,9 @@ def is_disconnected(status: str) -> bool:
     return status.startswith(NOT_STREAMING)
 
 
-def has_not_caught_up(status: str, level: int) -> bool:
+def has_not_caught_up(status: str) -> bool:
     """Return whether the status is the one that ``apply`` stores until a new primary reports the replica."""
-    return status.startswith(NOT_CAUGHT_UP.at_level(level))
+    return status.startswith(NOT_CAUGHT_UP)
 
 
 def shows_progress(status: str) -> bool:

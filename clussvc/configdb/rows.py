@@ -1,8 +1,8 @@
 """Conversion between configuration objects and database rows.
 
 Each :class:`Section` describes one mapping of the configuration and its table. The store compares and writes sections
-generically. Everything specific to a kind of object is in this module. *Later fields* are fields added since release
-0.1.0, which have no columns; see :mod:`clussvc.configdb.tables`.
+generically. Everything specific to a kind of object is in this module. *Later fields* are the fields without
+columns; see :mod:`clussvc.configdb.tables`.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class Section:
 
     @property
     def has_later_fields(self) -> bool:
-        """Whether the objects have fields for which older releases have no columns."""
+        """Whether the objects have later fields, which have no columns."""
         return find_tag(self.kind) in LATER_FIELDS
 
 

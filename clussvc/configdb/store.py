@@ -104,7 +104,7 @@ class _Changes:
     relisted: list[Any]
     """Changed objects whose lists have changed."""
     later: list[Any]
-    """New and changed objects whose later fields (those added since release 0.1.0) have changed."""
+    """New and changed objects whose later fields have changed."""
 
 
 class DatabaseFull(ClusterError):
@@ -475,7 +475,7 @@ def _digest(head: _Head, cached: Mapping[str, _SectionCache]) -> str:
     whole = hashlib.sha256(head.digest)
     for name, each in cached.items():
         if not each.objects and name == tables.checkpoints.name:
-            continue  # Older releases do not know checkpoints.
+            continue  # Stored digests leave out this section while it is empty.
         whole.update(f"{name} {len(each.objects)} ".encode())
         whole.update(b"".join(map(each.digests.__getitem__, each.objects)))
     return whole.hexdigest()

@@ -7,8 +7,7 @@ preserves the order of the configuration's mappings.
 Foreign keys point only from a list to its owner. ``apply`` maintains the other relations, and the digest in ``applied``
 verifies them. A constraint here could only reject what the cluster has already committed.
 
-Every release has the same schema, and a test pins it. Fields added since release 0.1.0 are stored in ``later_fields``,
-which that release ignores, so it can still open the database until the functional level is raised.
+Every release has the same schema, and a test pins it. Fields without a column are stored in ``later_fields``.
 """
 
 from __future__ import annotations
@@ -369,7 +368,7 @@ later_fields = Table(
     Column("key", Text, primary_key=True),
     Column("values", JSON, nullable=False),
 )
-"""The fields added since release 0.1.0 (:mod:`clussvc.global_update.format_versions`), by table and key."""
+"""The later fields (:mod:`clussvc.global_update.format_versions`), by table and key."""
 
 event_details = Table(
     "event_details",
@@ -401,4 +400,4 @@ LATER_INDEXES: Final = (
 """Created when a database is opened. SQLite maintains them under earlier releases too."""
 
 LATER_TABLES: Final = (later_fields, checkpoints, event_details, outage_events)
-"""The tables added since release 0.1.0. They are created when a database is opened, and keep its revision."""
+"""The tables added since the first revision. They are created when a database is opened, and keep its revision."""

@@ -18,7 +18,7 @@ from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.index import changed_keys
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.programs.task_runs import RUNS, TASK_LEVEL
+from clussvc.model.programs.task_runs import RUNS
 from clussvc.model.properties import PROPERTIES, display_value
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
@@ -132,7 +132,7 @@ def _of_object(
     old_values = {} if former is None else read_values(former_config, former)
     new_values = {} if present is None else read_values(present_config, present)
     changed = [name for name in old_values | new_values if old_values.get(name) != new_values.get(name)]
-    if present_config.level >= TASK_LEVEL and PRIVATE + RUNS in changed:
+    if PRIVATE + RUNS in changed:
         changed.remove(PRIVATE + RUNS)  # It is a history itself.
     private = [name.removeprefix(PRIVATE) for name in changed if name.startswith(PRIVATE)]
     secrets = {PRIVATE + name for config, obj in (old, new) if obj for name in wholly_secret(config, obj, private)}

@@ -9,15 +9,10 @@ from clussvc.global_update.result import Accepted, event_records, with_groups
 from clussvc.global_update.updates import AdoptDefaults
 from clussvc.model.config import Config, Group
 from clussvc.model.records import Record
-from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY
 
 ADOPTED_LEVEL: Final = 5
 """Raising the level to this one replaces the former defaults."""
-
-
-def initial_failover_delay(level: int) -> int:
-    """Return the stored FailoverDelay of a group that is created at this functional level."""
-    return MEASURED_DELAY if level >= STARTS_LEVEL else 0
 
 
 def groups_with_former_delay(config: Config) -> list[Group]:

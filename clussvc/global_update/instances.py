@@ -22,7 +22,6 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from clussvc.compat.stored_reasons import FEWER_INSTANCES, IS_PARALLEL
 from clussvc.global_update.refusals import instance_read_only, name_reserved_for_instance, too_long_for_instances
 from clussvc.global_update.result import event_records, with_groups, with_resources
 from clussvc.model.config import INSTANCE_SIGN, Config, Group, Move, Resource
@@ -172,7 +171,7 @@ def _reconcile(config: Config, parent_id: GroupId, before: Config | None) -> tup
     if parent.parallel and parent.released and (parent.move is not None or parent.halted):
         # The group was owned until now. Its pending move and halted flag no longer apply, because only instances are
         # owned.
-        parent = replace(parent, move=None, halted=False, released_because=IS_PARALLEL.at_level(config.level))
+        parent = replace(parent, move=None, halted=False, released_because="it is a parallel group")
         config = with_groups(config, [parent])
     resources = list(config.resources_of(parent_id))
     wanted = _count(config, parent, resources)
@@ -243,7 +242,7 @@ def _remove(config: Config, parent: Group, present: list[Group], count: int) -> 
             -each.instance,
         ),
     )[:count]
-    because = FEWER_INSTANCES.at_level(config.level, parent.name, len(present) - count)
+    because = f"{parent.name} was reduced to {len(present) - count} instances"
     leaving = [
         replace(each, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because), failover=None)
         for each in chosen

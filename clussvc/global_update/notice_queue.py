@@ -1,7 +1,6 @@
 """Queue of warnings, events and failed reloads from this node's resources that are not in the replicated log yet.
 
-They are proposed one at a time and in order. Each keeps its request id until it is accepted or refused. Below
-functional level 2 their update types are not available, so they become plain node events.
+They are proposed one at a time and in order. Each keeps its request id until it is accepted or refused.
 """
 
 from __future__ import annotations
@@ -11,11 +10,9 @@ from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Final
 
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.updates import (
     ReportAutonomousRun,
-    ReportNodeFault,
     ReportReloadFailure,
     ReportResourceEvent,
     ReportStops,
@@ -28,7 +25,6 @@ from clussvc.model.monitor_messages import (
     KILLED_KEY,
     NOTICE_LENGTH_MAX,
     EventReported,
-    ReloadFailed,
     ResourceNotice,
     WarningChanged,
 )
@@ -55,14 +51,14 @@ class NoticeQueue:
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
-        self._waiting: deque[NoticeUpdate | ReportNodeFault] = deque()
+        self._waiting: deque[NoticeUpdate] = deque()
         self._warned: set[ResourceId] = set()
         """Resources whose warnings may not have reached the configuration yet."""
         self.request: RequestId | None = None
         """The request id under which the first notice was proposed."""
 
     @property
-    def first(self) -> NoticeUpdate | ReportNodeFault | None:
+    def first(self) -> NoticeUpdate | None:
         """The next update to propose."""
         return self._waiting[0] if self._waiting else None
 
@@ -82,12 +78,9 @@ class NoticeQueue:
         if isinstance(notice, WarningChanged) and notice.key == KILLED_KEY:
             reason = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX]
             kill = ReportStops(node=self._node, killed={notice.resource: reason})
-            if allowed_at_level(config, kill) and len(self._waiting) < QUEUE_MAX:
+            if len(self._waiting) < QUEUE_MAX:
                 self._waiting.insert(1, kill)
-                return
-            notice = EventReported(
-                resource=notice.resource, text=f"it was killed during a planned stop: {reason}", error=True
-            )
+            return
         resource = config.resources.get(notice.resource)
         if resource is None or len(self._waiting) >= QUEUE_MAX:
             return
@@ -96,16 +89,9 @@ class NoticeQueue:
         if sum(getattr(waiting, "resource", None) == resource.id for waiting in self._waiting) >= PER_RESOURCE_MAX:
             return
         text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
-        update = self._update(notice, type_of(config, resource), text)
-        if allowed_at_level(config, update):
-            self._waiting.append(update)
-            if isinstance(notice, WarningChanged):
-                self._warned.add(resource.id)
-            return
-        what = f" could not reload {', '.join(notice.rejected)}" if isinstance(notice, ReloadFailed) else ""
-        because = f"Resource {resource.name} on {config.node_name(self._node)}{what}: {text.rstrip('.')}"
-        if text and allowed_at_level(config, event := ReportNodeFault(node=self._node, because=because)):
-            self._waiting.append(event)
+        self._waiting.append(self._update(notice, type_of(config, resource), text))
+        if isinstance(notice, WarningChanged):
+            self._warned.add(resource.id)
 
     def _clears_nothing(self, notice: WarningChanged, resource: Resource) -> bool:
         """Return whether a checkpoint without a warning was saved. Its monitor does not know those of earlier runs."""

@@ -1,7 +1,7 @@
 """The form in which ``Config.recent`` keeps refusals for a retry. See docs/decisions/interfaces.md.
 
-Below functional level 3 it is the released sentence, which the configuration digest covers. From level 3 on, the digest
-covers only the code and the status. The message and its fields are kept beside them, and may differ between nodes.
+The configuration digest covers only the code and the status. The message and its fields are kept beside them, and may
+differ between nodes.
 """
 
 from __future__ import annotations
@@ -10,21 +10,17 @@ import json
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat.refusals import released_text
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.messages import Message, message_from_plain, message_to_plain
 from clussvc.model.reports import Report
 
-FIELDS_LEVEL: Final = 3
 _JSON_FOLLOWS: Final = "\x1e"
 """Marks a stored message that has fields. No sentence begins with it, since names have no control characters."""
 
 
-def stored_refusal(refusal: Report, level: int) -> Report:
-    """Return what ``Config.recent`` keeps of a refusal at that functional level."""
-    if level < FIELDS_LEVEL:
-        return replace(refusal, message=released_text(refusal.message))
+def stored_refusal(refusal: Report) -> Report:
+    """Return what ``Config.recent`` keeps of a refusal."""
     if not isinstance(refusal.message, Message):
         return refusal
     return replace(refusal, message=_JSON_FOLLOWS + json.dumps(message_to_plain(refusal.message)))
@@ -40,7 +36,5 @@ def recent_refusal(config: Config, request: RequestId) -> Report | None:
 
 def without_prose(config: Config) -> Config:
     """Return the part of the configuration that must be equal on all nodes."""
-    if config.level < FIELDS_LEVEL:
-        return config
     recent = {request: refusal and replace(refusal, message="") for request, refusal in config.recent.items()}
     return replace(config, recent=recent)

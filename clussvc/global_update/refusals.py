@@ -1,7 +1,4 @@
-"""Refusals that only updates can produce. :mod:`clussvc.model.reports` has the general ones.
-
-Before you reword one, read :mod:`clussvc.compat.refusals`.
-"""
+"""Refusals that only updates can produce. :mod:`clussvc.model.reports` has the general ones."""
 
 from __future__ import annotations
 

@@ -17,8 +17,6 @@ REPLACED_LEVEL: Final = 4
 
 def with_replaced_values(before: Config, after: Config, resource: Resource) -> Config:
     """Record the former values in each running form of a resource whose private properties were set."""
-    if before.level < REPLACED_LEVEL:
-        return after
     declaration = type_of(before, resource)
     stored = after.resources[resource.id].private
     changed = []
@@ -35,8 +33,6 @@ def with_replaced_values(before: Config, after: Config, resource: Resource) -> C
 
 def unapplied_values(config: Config, holder: Resource) -> dict[str, PropertyValue | None]:
     """Return the replaced values that the resource still uses, because it has not reloaded the stored ones."""
-    if config.level < REPLACED_LEVEL:
-        return {}
     declaration = type_of(config, holder)
     # The owner's report of a pending restart arrives a moment after the change.
     certain = declaration.needing_restart(holder.replaced) if declaration.declares_reloading else []

@@ -79,11 +79,11 @@ def with_resources(config: Config, resources: Iterable[Resource]) -> Config:
     return replace(config, resources=after)
 
 
-def with_state(config: Config, resource: Resource, state: ResourceState, detail: str, at_ms: int) -> Resource:
-    """Return the resource in a new state. From functional level 2 on, note when it came online or ceased to be."""
+def with_state(resource: Resource, state: ResourceState, detail: str, at_ms: int) -> Resource:
+    """Return the resource in a new state, and note when it came online or ceased to be."""
     resource = resource if state is resource.state else without_ignored_failure(resource)
     crosses = (resource.state is ResourceState.ONLINE) != (state is ResourceState.ONLINE)
-    since_ms = at_ms if config.level >= 2 and (crosses or not resource.since_ms) else resource.since_ms
+    since_ms = at_ms if crosses or not resource.since_ms else resource.since_ms
     restarting = resource.restarting and state not in (ResourceState.OFFLINE, ResourceState.FAILED)
     if resource.replaced and state not in (resource.state, ResourceState.ONLINE):
         resource = replace(resource, replaced={})
@@ -102,7 +102,7 @@ def all_offline(config: Config, groups: Iterable[GroupId], at_ms: int = 0) -> Co
     return with_resources(
         config,
         [
-            with_state(config, resource, ResourceState.OFFLINE, "", at_ms)
+            with_state(resource, ResourceState.OFFLINE, "", at_ms)
             for group in groups
             for resource in config.resources_of(group)
             if resource.state is not ResourceState.OFFLINE or resource.detail

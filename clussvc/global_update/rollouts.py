@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.replaced_values import REPLACED_LEVEL
 from clussvc.global_update.result import Accepted, Result, find_group, with_groups, with_resources
 from clussvc.global_update.updates import MarkRollout, PinValues, RecordRevision
 from clussvc.model.config import Config, Group, Resource
@@ -70,11 +69,10 @@ def _known_values(config: Config, group: Group) -> Iterator[Mapping[str, object]
     """Yield the stored values of the group's resources, and those with which they may still run."""
     for resource in config.resources_of(group.id):
         yield resource.private
-        if config.level >= REPLACED_LEVEL:
-            for holder in (resource, *resource_instances(config, resource)):
-                yield holder.replaced
-                if holder.reload_failure is not None:
-                    yield holder.reload_failure.last_good
+        for holder in (resource, *resource_instances(config, resource)):
+            yield holder.replaced
+            if holder.reload_failure is not None:
+                yield holder.reload_failure.last_good
 
 
 def _with_revisions(group: Group, revisions: tuple[Revision, ...], files: Mapping[str, str]) -> Group:

@@ -24,7 +24,6 @@ from clussvc.model.security.secrets import (
     masked_text,
     masked_value,
 )
-from clussvc.resource_manager.known_types import known_types
 
 Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
 """An object that has private properties."""
@@ -37,7 +36,7 @@ def marked_names(config: Config, holder: Holder) -> frozenset[str]:
     if isinstance(holder, Group) and holder.instance_of is not None:
         holder = config.groups.get(holder.instance_of, holder)
     names = [] if isinstance(holder, Network | RegisteredType) else [*holder.secret_properties]
-    if isinstance(holder, Resource) and (known := known_types(config).get(holder.type.casefold())):
+    if isinstance(holder, Resource) and (known := config.types.get(holder.type.casefold())):
         names += [each.name for each in known.declaration.private if each.secret]
     return frozenset(each.casefold() for each in names)
 
@@ -90,7 +89,7 @@ def shown_quorum_path(config: Config, mask: str = MASK) -> str:
 def _declared_in_quorum_path(config: Config) -> list[str]:
     """The values in ``TYPE://ARGUMENT?Name=value&...`` that the quorum type declares as secret."""
     scheme, _, rest = config.quorum.device.partition("://")
-    types = known_types(config)
+    types = config.types
     known = types.get(scheme.casefold()) or types.get(scheme.casefold().replace("-", " "))
     declared = {each.name.casefold() for each in known.declaration.private if each.secret} if known else set()
     pairs = (each.partition("=") for each in rest.partition("?")[2].split("&"))

@@ -11,7 +11,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
-from clussvc.model.resources.stops import KILLS_MAX, STOPS_LEVEL, DeletedResource, Kill
+from clussvc.model.resources.stops import KILLS_MAX, DeletedResource, Kill
 from clussvc.model.states import ResourceState
 
 
@@ -56,7 +56,7 @@ def _names(config: Config, key: ResourceId) -> tuple[str, ...]:
 def with_tombstones(before: Config, after: Config) -> Config:
     """Add tombstones for the running resources that an update deleted, and drop those of ended incarnations."""
     has_fewer = len(after.resources) < len(before.resources)
-    if after.level < STOPS_LEVEL or not (has_fewer or after.deleted):
+    if not (has_fewer or after.deleted):
         return after
     deleted = dict(after.deleted)
     for key in sorted(before.resources.keys() - after.resources.keys()) if has_fewer else ():

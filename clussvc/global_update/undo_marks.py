@@ -1,7 +1,7 @@
 """How the event history marks an undo, and which changes have been undone.
 
 The events of an undo give the number of the undone change as their cause. The log entry that completes the undo also
-has an event named ``cluster.undo``, by which all undos are found. Both need functional level 2.
+has an event named ``cluster.undo``, by which all undos are found.
 """
 
 from __future__ import annotations

@@ -58,7 +58,7 @@ def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:
 
 
 def _local_group_health(config: Config, group: Group) -> HealthStatus:
-    state = group_state(without_spares(config, config.resources_of(group.id)))
+    state = group_state(without_spares(config.resources_of(group.id)))
     online = state is GroupState.ONLINE
     return HealthStatus(
         status=HTTPStatus.OK if online else HTTPStatus.SERVICE_UNAVAILABLE,

@@ -1,7 +1,7 @@
 """Aliases (synonyms) of public names: newer names for resource types.
 
-The original name stays the one that is stored, replicated and shown in JSON, because nodes of earlier releases know
-only that one. An alias is resolved where it is typed, before any update is proposed; ``apply`` never sees it. A real
+The original name stays the one that is stored, replicated and shown in JSON, because programs and stored
+data rely on it. An alias is resolved where it is typed, before any update is proposed; ``apply`` never sees it. A real
 type with the name of an alias takes precedence over the alias.
 """
 

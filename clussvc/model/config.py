@@ -164,7 +164,7 @@ class Node:
     quarantine.
     """
     interruptions: tuple[Interruption, ...] = ()
-    """Its latest pauses, lease losses and crashes, oldest first. Set from functional level 4 on."""
+    """Its latest pauses, lease losses and crashes, oldest first."""
     quarantined_until_ms: int = 0
     """The node is not admitted before this wall-clock time because it failed too often; 0 if not quarantined."""
     fence_failure: str = ""
@@ -178,13 +178,13 @@ class Node:
     lacking: tuple[str, ...] = ()
     """The case-folded names of the cluster's resource types that are not installed on the node, as last reported."""
     type_faults: Mapping[str, TypeFault] = field(default_factory=dict)
-    """The types that are installed but broken or of another version, by case-folded name. From level 3 on."""
+    """The types that are installed but broken or of another version, by case-folded name."""
     drained: tuple[GroupId, ...] = ()
     """The groups that were drained when the node was paused. They move back when it is resumed."""
     withheld: tuple[GroupId, ...] = ()
-    """The groups that patching has stopped on the paused node, and that must not return yet. From level 3 on."""
+    """The groups that patching has stopped on the paused node, and that must not return yet."""
     paused_by_patch: bool = False
-    """Only patching has paused the node, so patching may resume it. From functional level 3 on."""
+    """Only patching has paused the node, so patching may resume it."""
     unready: Mapping[ResourceId, str] = field(default_factory=dict)
     """Why the node could not take over these resources from their owners, as last reported (a missing program, for
     example).
@@ -197,9 +197,9 @@ class Node:
     """The lease that the node last reported it needs under the timing profile ``auto``; 0 before its first report."""
     needed_lease_because: str = ""
     down_ms: int = 0
-    """The wall-clock time at which the node was declared down, from functional level 2 on; 0 while it is up."""
+    """The wall-clock time at which the node was declared down; 0 while it is up."""
     stopped: bool = False
-    """The node is down after a clean stop. Set from functional level 2 on."""
+    """The node is down after a clean stop."""
     limits: tuple[str, ...] = ()
     """The node's capacity as ``name=amount``. A name that is not listed is unlimited."""
     attributes: Mapping[str, str] = field(default_factory=dict)
@@ -209,13 +209,13 @@ class Node:
     site: str = ""
     """The common property Site. Read it with :func:`clussvc.model.sites.site_of`, which knows the private one too."""
     fence_pending: bool = False
-    """The node is down, and is still to be fenced. Set from functional level 3 on."""
+    """The node is down, and is still to be fenced."""
     fence_ms: int = 0
-    """How long its fence devices last took to power it off; 0 if unknown. Set from functional level 4 on."""
+    """How long its fence devices last took to power it off; 0 if unknown."""
     second_copies: Mapping[ResourceId, str] = field(default_factory=dict)
-    """What the node's probes have found of resources that the cluster runs elsewhere. Set from level 3 on."""
+    """What the node's probes have found of resources that the cluster runs elsewhere."""
     unfence_failure: str = ""
-    """Why this incarnation could not unfence itself, as it last reported. Set from functional level 3 on."""
+    """Why this incarnation could not unfence itself, as it last reported."""
     self_fence_methods: tuple[str, ...] = ()
     """The methods that the node last reported as armed while ``Config.self_fencing`` is on."""
     self_fence_lost: tuple[str, ...] = ()
@@ -223,9 +223,9 @@ class Node:
     self_fence_detail: str = ""
     """Why it lacks a method."""
     replacing: bool = False
-    """Its eviction leaves a vacant node with its name and settings. From functional level 4 on."""
+    """Its eviction leaves a vacant node with its name and settings."""
     vacant: bool = False
-    """It stands for a replaced node, and no machine has joined as it yet. From functional level 4 on."""
+    """It stands for a replaced node, and no machine has joined as it yet."""
     weight: int = 1
     """0 if the node must not vote (NodeWeight). ``voter`` follows when the voters can be changed safely."""
     secret_properties: tuple[str, ...] = ()
@@ -295,7 +295,7 @@ class Group:
     failover_delay_s: int = 0
     """How long the group waits for a silent owner; see :mod:`clussvc.groups.planning.failover_delay`."""
     failover_delay_was_set: bool = False
-    """An administrator has set it since functional level 4, so a 0 is not the former default."""
+    """An administrator has set it, so a 0 is not the former default."""
     recovery_time_ms: int = 0
     """The longest outage that the loss of its node should cause; 0 if none is declared."""
     suspend_timeout_s: int = 60
@@ -354,12 +354,10 @@ class Group:
     failover: FailoverRequest | None = None
     failovers: tuple[int, ...] = ()
     """The wall-clock times in ms of failovers caused by the group's own failures (the fail count), limited to the
-    newest FAILOVER_HISTORY_MAX. Below functional level 1, failovers caused by network failures are included.
+    newest FAILOVER_HISTORY_MAX.
     """
     network_failovers: tuple[int, ...] = ()
-    """The times at which the group left a node whose client network had failed. Counted separately from functional
-    level 1 on.
-    """
+    """The times at which the group left a node whose client network had failed."""
     halted: bool = False
     """The group failed over too often and stays offline until it or one of its resources is brought online."""
     placed_because: str = ""
@@ -494,15 +492,15 @@ class Resource:
     pinned: Mapping[str, PropertyValue | None] = field(default_factory=dict, repr=False)
     """The values that it keeps instead of the configured ones until a deployment or a restart reaches it."""
     replaced: Mapping[str, PropertyValue | None] = field(default_factory=dict, repr=False)
-    """The values that it had before they were set during its present run. Recorded from functional level 4 on."""
+    """The values that it had before they were set during its present run."""
     warnings: Mapping[str, str] = field(default_factory=dict)
     """The warnings that the resource has raised during its latest run, by key."""
     failures: tuple[NodeFailure, ...] = ()
     """The latest failure on each node, oldest first. Cleared when an administrator brings the resource online."""
     start: StartRecord | None = None
-    """None until it has started at functional level 4."""
+    """None until a start has been measured."""
     since_ms: int = 0
-    """The wall-clock time at which it last came online or ceased to be; 0 if unknown, as below functional level 2."""
+    """The wall-clock time at which it last came online or ceased to be; 0 if unknown."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
@@ -680,13 +678,13 @@ class Config:
     quarantine_duration_s: int = 7_200
     evicted: tuple[NodeId, ...] = ()
     level: int = 0
-    """The functional level, which limits the formats that nodes may write; see :mod:`clussvc.model.levels`."""
-    types: Mapping[str, RegisteredType] = field(default_factory=dict)
-    """The resource types by case-folded name. Empty below functional level 1, where the types of release 0.1.0 apply
-    (:mod:`clussvc.resource_manager.known_types`).
+    """The functional level, which limits the formats that nodes may write; see :mod:`clussvc.model.levels`. The default
+    is how stored configurations without this field decode.
     """
+    types: Mapping[str, RegisteredType] = field(default_factory=dict)
+    """The resource types by case-folded name."""
     checkpoints: Mapping[str, Checkpoint] = field(default_factory=dict)
-    """Checkpoints by id, from functional level 1 on."""
+    """Checkpoints by id."""
     holds: Mapping[str, int] = field(default_factory=dict)
     """The wall-clock end of each maintenance period; see :mod:`clussvc.model.maintenance_mode`. A period lasts until
     its end is committed to the replicated log.
@@ -702,24 +700,24 @@ class Config:
     operations: tuple[Operation, ...] = ()
     """The running and the latest finished operations, in the order of their numbers."""
     patch_scheduled_ms: int = 0
-    """When the patch schedule was last changed, from functional level 3 on. Earlier windows do not count."""
+    """When the patch schedule was last changed. Earlier windows do not count."""
     tenures: int = 0
-    """The highest ``Group.tenure`` so far, from functional level 2 on. No number is used twice."""
+    """The highest ``Group.tenure`` so far. No number is used twice."""
     outage_reported_ms: int = 0
     """When the last outage of the whole cluster was recorded, so that the other nodes' reports do not repeat it."""
     key_exchanges: int = 0
     """The number of key rotations started. After the first one, only recorded certificates are valid."""
     certificates: tuple[Certificate, ...] = ()
     certificate_expiry_ms: Mapping[str, int] = field(default_factory=dict)
-    """For the key of a recorded certificate, when its latest renewal expires; from functional level 2 on."""
+    """For the key of a recorded certificate, when its latest renewal expires."""
     certificates_forgotten: bool = False
-    """Records were dropped from the full table, so only recorded certificates are valid. From level 4 on."""
+    """Records were dropped from the full table, so only recorded certificates are valid."""
     api_tokens: tuple[ApiToken, ...] = ()
-    """The tokens of the HTTP API, from functional level 3 on."""
+    """The tokens of the HTTP API."""
     token_groups: Mapping[str, tuple[GroupId, ...]] = field(default_factory=dict)
-    """The groups of each deploy token, by its name, from functional level 4 on. They may have been deleted since."""
+    """The groups of each deploy token, by its name. They may have been deleted since."""
     changes: int = 0
-    """The number of value changes, from functional level 1 on. A restore uses it to check that the node's event history
+    """The number of value changes. A restore uses it to check that the node's event history
     is complete.
     """
     recent: Mapping[RequestId, Report | None] = field(default_factory=dict)

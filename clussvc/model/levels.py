@@ -7,10 +7,6 @@ writes only what the cluster's level allows. A new cluster starts at the newest 
 
 | level | first release | Raft log entries |
 |---|---|---|
-| 0 | 0.1.0 | up to format 12 |
-| 1 | 0.2.0 | up to format 13 |
-| 2 | 0.3.0 | up to format 14 |
-| 3 | 0.4.0 | up to format 15 |
 | 4 | 0.5.0 | up to format 16 |
 | 5 | 0.6.0 | up to format 17 |
 
@@ -32,5 +28,5 @@ LEVEL_MAX: Final = 5
 MULTIPATH_LEVEL: Final = 2
 """From this level on, multipath devices get persistent reservations. Earlier releases could not take them over."""
 
-FORMAT_OF_LEVEL: Final = (12, 13, 14, 15, 16, 17)
+FORMAT_OF_LEVEL: Final = {4: 16, 5: 17}
 """The newest format version of Raft log entries at each level."""

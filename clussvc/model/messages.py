@@ -17,8 +17,7 @@ commands and options that it suggests, so that each front end shows them in its 
 A template is a literal in the syntax of ``str.format``. Users' text goes into fields, and is never searched or
 rewritten. A field may be another message. An f-string or ``+`` makes plain text of a message, so nest it instead.
 
-A message has an id only if ``apply`` can return it and a release has worded it differently; see
-:mod:`clussvc.compat.refusals`.
+An id is optional. It names a message whatever its wording.
 """
 
 from __future__ import annotations

@@ -236,7 +236,7 @@ class TerminateEverything:
     piecemeal: bool = False
     """Reply as soon as only the cleanup after a crashed monitor remains. CrashCleanupFinished follows later."""
     keep: tuple[ResourceId, ...] = ()
-    """Resources to suspend instead, or to leave suspended. Monitors of earlier releases terminate them too."""
+    """Resources to suspend instead, or to leave suspended."""
 
 
 @tagged("NetworkHealed")

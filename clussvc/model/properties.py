@@ -28,13 +28,12 @@ from clussvc.model.config import (
     Node,
     Resource,
 )
-from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.resources.starts import MEASURED_DELAY, STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.settings import (
     FILE_LIST_BYTES_MAX,
@@ -43,7 +42,6 @@ from clussvc.model.settings import (
     PROFILE_CHOICES,
     PROPERTY_BYTES_MAX,
     QUARANTINE_THRESHOLD_MAX,
-    RELEASED_PROFILES,
     Timing,
     parse_profile,
 )
@@ -91,8 +89,8 @@ class PropertyDef:
     choices: tuple[str, ...] = ()
     """The allowed strings. If empty, any string is allowed."""
     level: int = 0
-    """The functional level that introduced the property. Below it, nodes of an older release would refuse the
-    property.
+    """The functional level that introduced the property, if that is above LEVEL_MIN. Below it, the property is
+    refused.
     """
     inherited: bool = True
     """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
@@ -115,7 +113,7 @@ def _flag(
     )  # fmt: skip
 
 
-def _texts(name: str, attribute: str, doc: str, *, level: int) -> PropertyDef:
+def _texts(name: str, attribute: str, doc: str, *, level: int = 0) -> PropertyDef:
     return PropertyDef(name=name, kind="M", attribute=attribute, default=(), level=level, doc=doc)
 
 
@@ -129,7 +127,6 @@ _SECRETS = PropertyDef(
     kind="M",
     attribute="secret_properties",
     default=(),
-    level=2,
     inherited=False,
     doc="Private properties that are never shown, in addition to those that are secret by type or by name.",
 )
@@ -151,7 +148,6 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="minimum_lease_ms",
         default=0,
         maximum=LEASE_MS_RANGE[1],
-        level=2,
         doc="Milliseconds below which the timing profile auto never sets the lease; 0: it decides by itself.",
     ),
     PropertyDef(
@@ -160,7 +156,6 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="maximum_lease_ms",
         default=0,
         maximum=LEASE_MS_RANGE[1],
-        level=3,
         doc="Milliseconds beyond which delays never lengthen the lease of the timing profile auto; 0: up to 6000.",
     ),
     PropertyDef(
@@ -170,7 +165,6 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         default=300,
         minimum=1,
         maximum=604_800,
-        level=2,
         doc="Seconds without a delay after which the timing profile auto shortens the lease.",
     ),
     PropertyDef(
@@ -187,7 +181,6 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         name="TimeZone",
         kind="S",
         attribute="time_zone",
-        level=4,
         doc="The time zone of failback windows, such as Europe/Berlin. A new cluster takes that of its first node.",
     ),
     _flag(
@@ -207,14 +200,12 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="fencing_delay_s",
         default=5,
         maximum=600,
-        level=3,
         doc="Seconds that a node must be unreachable before it is fenced.",
     ),
     _flag(
         "FencingTieBreaker",
         "fencing_tie_breaker",
         "1: in a cluster of two nodes without a witness, a node continues alone after it has fenced the other.",
-        level=2,
     ),
     PropertyDef(
         name="FencingTieDelay",
@@ -222,7 +213,6 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="fencing_tie_delay_s",
         default=0,
         maximum=600,
-        level=2,
         doc="Seconds by which the preferred node in a tie fences before the other one; 0: its own device's Timeout.",
     ),
     PropertyDef(
@@ -253,13 +243,11 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         "ClusterEnforcedAntiAffinity",
         "enforced_anti_affinity",
         "1: groups that share a name in AntiAffinityClassNames never start on the same node.",
-        level=2,
     ),
     PropertyDef(
         name="PreferredSite",
         kind="S",
         attribute="preferred_site",
-        level=2,
         doc="The site that wins a tie, and in which groups start unless they have a PreferredSite of their own.",
     ),
     _SECRETS,
@@ -268,15 +256,14 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
 NODE_PROPERTIES: tuple[PropertyDef, ...] = (
     _name("NodeName"),
     _DESCRIPTION,
-    _texts("Limits", "limits", "The node's capacity, such as slots=1,memory=64. Other names are unlimited.", level=2),
-    PropertyDef(name="Site", kind="S", attribute="site", level=2, doc="The node's data centre, room or zone."),
+    _texts("Limits", "limits", "The node's capacity, such as slots=1,memory=64. Other names are unlimited."),
+    PropertyDef(name="Site", kind="S", attribute="site", doc="The node's data centre, room or zone."),
     PropertyDef(
         name="NodeWeight",
         kind="D",
         attribute="weight",
         default=1,
         maximum=1,
-        level=2,
         doc="0: the node runs groups, but never has a vote.",
     ),
     _SECRETS,
@@ -354,7 +341,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         default="auto",
         choices=("auto", "0", "1"),
         form="auto-flag",
-        level=4,
         inherited=False,
         doc="0: the instances of this parallel group share nothing, and run without quorum. auto: 0 for a load-balanced"
         " farm without a disk, floating address or replica, otherwise 1.",
@@ -365,7 +351,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="failback_delay_s",
         default=10,
         maximum=86_400,
-        level=1,
         doc="Seconds that a node must have been up before the group fails back to it; longer if it failed repeatedly.",
     ),
     PropertyDef(
@@ -375,7 +360,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         default="measured",
         maximum=3_600,
         form="delay",
-        level=2,
         doc="Seconds to wait for an unreachable owner. measured: about what a failover would cost, up to 8.5 s. auto:"
         " as long as the last start took, up to 120 s.",
     ),
@@ -385,7 +369,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="suspend_timeout_s",
         default=60,
         maximum=86_400,
-        level=2,
         doc="Seconds for which the group may stay suspended on a node without quorum; 0: terminate it at once.",
     ),
     PropertyDef(
@@ -394,7 +377,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="min_healthy_s",
         default=10,
         maximum=86_400,
-        level=3,
         doc="Seconds for which each instance must stay healthy in a deployment or a rolling restart.",
     ),
     PropertyDef(
@@ -405,7 +387,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=100,
         maximum=86_400_000,
         also=(0,),
-        level=4,
         doc="Milliseconds within which the group should serve again after the loss of its node; 0: no objective.",
     ),
     PropertyDef(
@@ -414,14 +395,12 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="failover_order",
         default="next",
         choices=("next", "best"),
-        level=2,
         doc="next: fail over to the node after the owner in the node list. best: to the most preferred node.",
     ),
     PropertyDef(
         name="FailoverFollows",
         kind="S",
         attribute="failover_follows",
-        level=2,
         doc="A group whose node is the first choice in a failover, even against soft anti-affinity.",
     ),
     PropertyDef(
@@ -430,51 +409,43 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="priority",
         default=DEFAULT_PRIORITY,
         minimum=1,
-        level=2,
         doc="A group with a higher number is placed first, and displaces lower ones if no node has room.",
     ),
-    _texts("Uses", "uses", "What the group uses of its node's Limits, such as slots=1,memory=16.", level=2),
+    _texts("Uses", "uses", "What the group uses of its node's Limits, such as slots=1,memory=16."),
     _texts(
         "StrictAntiAffinity",
         "strict_anti_affinity",
         "Class names. Groups that share one never start on the same node.",
-        level=2,
     ),
     _texts(
         "FirmDependencies",
         "firm_dependencies",
         "Groups that must be online, on any node, for this group to run.",
-        level=2,
     ),
     _texts(
         "FirmLocalDependencies",
         "firm_local_dependencies",
         "Groups that must be online on the same node for this group to run.",
-        level=2,
     ),
     _texts(
         "SoftDependencies",
         "soft_dependencies",
         "Groups that start before this group, if they are starting at all.",
-        level=2,
     ),
     _texts(
         "SoftLocalDependencies",
         "soft_local_dependencies",
         "Groups whose nodes this group prefers.",
-        level=2,
     ),
     _texts(
         "NodeConditions",
         "node_conditions",
         "Conditions on node attributes, such as pingd>0, that must all hold where the group runs.",
-        level=2,
     ),
     PropertyDef(
         name="PreferredSite",
         kind="S",
         attribute="preferred_site",
-        level=2,
         doc="The site in which the group starts and to which it fails back; empty: the cluster's PreferredSite.",
     ),
     PropertyDef(
@@ -483,7 +454,6 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="site_failover",
         default="automatic",
         choices=("automatic", "manual"),
-        level=2,
         doc="automatic: fail over to another site if no node of this one can take the group. manual: wait for a move.",
     ),
     _SECRETS,
@@ -560,14 +530,12 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         "MaintenanceMode",
         "maintenance",
         "1: maintenance mode; failures are ignored while the resource is online.",
-        level=1,
     ),
     _flag(
         "Enabled",
         "enabled",
         "0: the resource and its dependents stop, and stay offline when their group is brought online.",
         default=1,
-        level=2,
     ),
     PropertyDef(
         name="RequiredMounts",
@@ -575,7 +543,6 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="required_mounts",
         default=(),
         form="paths",
-        level=4,
         doc="Mount points without which the resource neither starts nor keeps running, from its next start.",
     ),
     PropertyDef(
@@ -627,7 +594,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         "1: fencing succeeds only when the agent's status action confirms that the node is off.",
         default=1,
     ),
-    _flag("Enabled", "enabled", "0: neither the device nor the rest of its level is used.", default=1, level=2),
+    _flag("Enabled", "enabled", "0: neither the device nor the rest of its level is used.", default=1),
     _SECRETS,
 )
 
@@ -707,7 +674,7 @@ def inherited_fields(kind: str) -> tuple[str, ...]:
 
 
 def later_fields(kind: str) -> tuple[str, ...]:
-    """Return the fields of the common properties that were introduced after functional level 0."""
+    """Return the fields of the common properties that were introduced after LEVEL_MIN."""
     return tuple(each.attribute for each in PROPERTIES[kind] if each.level)
 
 
@@ -719,7 +686,7 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
     if definition.kind == "D":
         return _convert_number(definition, value)
     if definition.form == "delay":
-        return _convert_delay(definition, value, LEVEL_MAX)
+        return _convert_delay(definition, value)
     if definition.form == "auto-flag":
         value = _FLAG_WORDS.get(str(value).strip().lower(), value)
     if definition.kind == "M":
@@ -737,7 +704,7 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
     if _bytes_of(value) > PROPERTY_BYTES_MAX:
         return _too_long()
     if definition.form == "profile":
-        return profile_at_level(value, LEVEL_MAX)
+        return convert_profile(value)
     if definition.choices:
         chosen = value.strip().lower()
         return (
@@ -752,24 +719,10 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
     return value
 
 
-def default_at_level(definition: PropertyDef, level: int) -> PropertyValue:
-    """Return the value that ``/usedefault`` sets. Earlier functional levels lack some of today's defaults."""
-    if definition.form == "delay" and level < STARTS_LEVEL:
-        return "0"
-    return "lan" if definition.form == "profile" and level < 2 else definition.default
-
-
-def profile_at_level(value: str, level: int) -> Timing | BadValue:
-    """Return the timing for a value of TimingProfile, or why the functional level does not allow the value."""
-    if level >= 2:
-        return parse_profile(value) or BadValue(
-            reason=Message("{value!r} is not one of {choices}", "not-a-choice", value=value, choices=PROFILE_CHOICES)
-        )
-    timing = RELEASED_PROFILES.get(value.lower())
-    return timing or BadValue(
-        reason=Message(
-            "{value!r} is not one of {choices}", "not-a-choice", value=value, choices=Listed(RELEASED_PROFILES)
-        )
+def convert_profile(value: str) -> Timing | BadValue:
+    """Return the timing for a value of TimingProfile, or why the value is invalid."""
+    return parse_profile(value) or BadValue(
+        reason=Message("{value!r} is not one of {choices}", "not-a-choice", value=value, choices=PROFILE_CHOICES)
     )
 
 
@@ -788,8 +741,6 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
     if definition.form == "optional" and number == DWORD_MAX:
         return None
     if not definition.minimum <= number <= definition.maximum and number not in definition.also:
-        if definition.level >= 2 and definition.attribute.endswith("_s"):  # Its released refusal has the unit.
-            return BadValue(reason=f"{number} is outside {_range_of(definition)}{_UNIT_NAMES['s']}")
         return _outside_range(definition, number)
     return bool(number) if definition.form == "flag" else number
 
@@ -804,19 +755,17 @@ def _outside_range(definition: PropertyDef, number: int) -> BadValue:
     )
 
 
-def _convert_delay(definition: PropertyDef, value: PropertyValue, level: int) -> int | BadValue:
+def _convert_delay(definition: PropertyDef, value: PropertyValue) -> int | BadValue:
     word = value.strip().lower() if isinstance(value, str) else ""
     if word == "auto":
         return AUTOMATIC_DELAY
-    if word == "measured" and level >= STARTS_LEVEL:
+    if word == "measured":
         return MEASURED_DELAY
     seconds = as_number(value.strip().removesuffix("s") if isinstance(value, str) else value)
     if seconds is None or not 0 <= seconds <= definition.maximum:
-        if level >= STARTS_LEVEL:
-            return BadValue(
-                reason=f"{value!r} is not measured, auto or a whole number of seconds from 0..{definition.maximum}"
-            )
-        return BadValue(reason=f"{value!r} is neither auto nor a whole number of seconds from {_range_of(definition)}")
+        return BadValue(
+            reason=f"{value!r} is not measured, auto or a whole number of seconds from 0..{definition.maximum}"
+        )
     return seconds
 
 
@@ -894,15 +843,11 @@ def common_changes(
     for name, value in values.items():
         known = find_property(kind, name)
         if known is None or known.level > level:
-            names = [each.name for each in PROPERTIES[kind] if not _is_fixed(each, level) and each.level <= level]
+            names = [each.name for each in PROPERTIES[kind] if not each.read_only and each.level <= level]
             return unknown_property(owner, name, names)
-        if _is_fixed(known, level):
+        if known.read_only:
             return read_only_property(owner, known.name)
-        stored = convert(known, default_at_level(known, level) if value is None else value)
-        if known.form == "profile" and isinstance(value, str) and _bytes_of(value) <= PROPERTY_BYTES_MAX:
-            stored = profile_at_level(value, level)
-        if known.form == "delay" and value is not None:
-            stored = _convert_delay(known, value, level)
+        stored = convert(known, known.default if value is None else value)
         if isinstance(stored, BadValue):
             return bad_property(owner, known.name, stored.reason)
         changes[known.attribute] = stored
@@ -967,10 +912,3 @@ def is_printable(text: str) -> bool:
     The ranges are hard-coded because ``str.isprintable`` depends on the Python version, which may differ between nodes.
     """
     return _UNPRINTABLE.search(text) is None
-
-
-def _is_fixed(known: PropertyDef, level: int) -> bool:
-    """Return whether the property is read-only. At level 0, SeparateMonitor is too, because release 0.1.0
-    refuses it.
-    """
-    return known.read_only or (not level and known.name == "SeparateMonitor")

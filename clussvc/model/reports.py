@@ -3,8 +3,7 @@
 A :class:`Report` has a stable ``code`` for programs, the ``status`` that cluster.exe would return (the published Win32
 cluster errors 5001-5910), and a message.
 
-Its message keeps its fields and suggested commands; see :mod:`clussvc.model.messages`. Before you reword one that
-``apply`` can return, read :mod:`clussvc.compat.refusals`.
+Its message keeps its fields and suggested commands; see :mod:`clussvc.model.messages`.
 """
 
 from __future__ import annotations

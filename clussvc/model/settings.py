@@ -132,7 +132,7 @@ CLOUD = Timing(
 """For public clouds, whose host maintenance pauses a machine for up to about 30 s."""
 
 RELEASED_PROFILES = {timing.profile: timing for timing in (LAN, FAST, WAN, LOOPBACK)}
-"""The only timings below functional level 2."""
+"""The profiles that any cluster may have used without a record in ``Config.longest_lease_ms``."""
 
 PROFILES = {**RELEASED_PROFILES, VM.profile: VM, CLOUD.profile: CLOUD}
 """The named profiles with fixed times."""
@@ -271,12 +271,10 @@ PROPERTY_BYTES_MAX = 65_536
 FILES_BYTES_MAX = 262_144
 """The content of all configuration files of a resource. A change of them must fit into one log entry."""
 FILE_LIST_BYTES_MAX = FILES_BYTES_MAX + 32_768
-"""The limit of a property that lists such files, with their paths and options. It applies from functional level 3."""
+"""The limit of a property that lists such files, with their paths and options."""
 CHECKPOINTS_MAX = 500
 CHECKPOINT_BYTES_MAX = 262_144
-"""The maximum compressed size of one checkpoint. Below functional level 2 the limit applies to its base64 text, which
-is a third longer.
-"""
+"""The maximum compressed size of one checkpoint."""
 RESOURCE_CHECKPOINT_BYTES_MAX = 524_288
 """The total for all checkpoints of one resource, which its monitor receives in one message."""
 CHECKPOINT_BYTES_SUM_MAX = 4_194_304

@@ -56,8 +56,8 @@ def preferred_site_of(config: Config, group: Group) -> str:
 
 
 def same_site(config: Config, node: NodeId | None) -> frozenset[NodeId]:
-    """Return the nodes in a node's site, including itself. There are none if it has no site or sites do not apply."""
-    known = config.nodes.get(node) if node is not None and config.level >= SITES_LEVEL else None
+    """Return the nodes in a node's site, including itself. There are none if it has no site."""
+    known = config.nodes.get(node) if node is not None else None
     return nodes_in_site(config, site_of(known)) if known is not None else frozenset()
 
 

@@ -173,7 +173,7 @@ class LiveView:
     network_fault: str = ""
     """Why none of this node's addresses can carry heartbeats, as far as its kernel shows that."""
     unfence_failure: str = ""
-    """Why this node could not unfence itself. Below functional level 3, no other node knows that."""
+    """Why this node could not unfence itself."""
     tie: str = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     type_problems: tuple[Problem, ...] = ()

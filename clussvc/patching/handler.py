@@ -298,7 +298,7 @@ def _owners(config: Config) -> dict[str, str]:
 
 
 def _is_online(config: Config, group: Group) -> bool:
-    members = without_spares(config, config.resources_of(group.id))
+    members = without_spares(config.resources_of(group.id))
     return all(resource.state is ResourceState.ONLINE for resource in members if resource.persistent_state)
 
 

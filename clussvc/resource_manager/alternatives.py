@@ -4,8 +4,7 @@ An alternative is *idle* on a node that is not one of its possible owners, or th
 there and counts for nothing, as long as its dependents can do without it. An alternative that is down for another
 reason is *spare* while its dependents have another one; it does not determine the state of its group.
 
-Only a node knows all its subnets. The owner therefore tries each address once, and recognises the error. All this needs
-functional level 2.
+Only a node knows all its subnets. The owner therefore tries each address once, and recognises the error.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ def group_owners(config: Config, resource: Resource) -> tuple[NodeId, ...] | Non
     These are its possible owners, and the nodes on which another alternative can replace it.
     """
     possible = resource.possible_owners
-    if possible is None or config.level < LEVEL:
+    if possible is None:
         return possible
     members = list(config.resources_of(resource.group))
     if not any(each.alternatives for each in members):
@@ -64,10 +63,10 @@ def is_idle(resource: Resource) -> bool:
     return resource.state is ResourceState.OFFLINE and resource.detail == IDLE_DETAIL
 
 
-def without_spares(config: Config, resources: Iterable[Resource]) -> list[Resource]:
+def without_spares(resources: Iterable[Resource]) -> list[Resource]:
     """Return the resources that determine the state of their group: all except idle and spare alternatives."""
     members = list(resources)
-    if config.level < LEVEL or not any(each.alternatives for each in members):
+    if not any(each.alternatives for each in members):
         return members
     spare = dispensable({each.id for each in members if each.state is not ResourceState.ONLINE}, members)
     return [each for each in members if each.id not in spare and not is_idle(each)]
@@ -77,7 +76,7 @@ def idle_if_owned(config: Config, node: NodeId, problems: Mapping[ResourceId, It
     """Return the resources whose readiness problems on the node do not matter, because they would be idle there."""
     lacking = {key for key, texts in problems.items() if any(map(is_subnet_missing, texts))}
     found: set[ResourceId] = set()
-    for group in {config.resources[key].group for key in lacking} if config.level >= LEVEL else ():
+    for group in {config.resources[key].group for key in lacking}:
         members = list(config.resources_of(group))
         found |= dispensable(lacking | not_allowed_on(node, members), members)
     return found

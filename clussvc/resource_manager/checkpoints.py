@@ -78,22 +78,16 @@ def checkpoints_of(config: Config, resource: ResourceId) -> list[Checkpoint]:
     return _cache[0][1].get(resource, [])
 
 
-def counted_size(config: Config, content: str) -> int:
-    """Return the size that counts against the limits at the cluster's functional level."""
-    return checkpoint_size(content) if config.level >= 2 else len(content)
-
-
 def size_limits(config: Config) -> dict[str, int]:
     """Return, for each checkpoint, its maximum compressed size in bytes, assuming that the others keep their size."""
-    sizes = {each.id: counted_size(config, each.content) for each in config.checkpoints.values()}
+    sizes = {each.id: checkpoint_size(each.content) for each in config.checkpoints.values()}
     by_resource: Counter[ResourceId] = Counter()
     for each in config.checkpoints.values():
         by_resource[each.resource] += sizes[each.id]
     free, room = CHECKPOINT_BYTES_SUM_MAX - sum(sizes.values()), {}
     for each in config.checkpoints.values():
         spare = min(free, RESOURCE_CHECKPOINT_BYTES_MAX - by_resource[each.resource])
-        limit = min(CHECKPOINT_BYTES_MAX, sizes[each.id] + spare)
-        room[each.id] = limit if config.level >= 2 else limit // 4 * 3
+        room[each.id] = min(CHECKPOINT_BYTES_MAX, sizes[each.id] + spare)
     return room
 
 

@@ -1,12 +1,10 @@
-"""Lookup of resource types: those in the configuration, or the level 0 types while it has none."""
+"""Lookup of the resource types in the configuration."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.compat.level0_types import LEVEL0_TYPES, check_level0
-from clussvc.compat.type_traits import with_traits
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
@@ -24,28 +22,22 @@ _effective: Final[dict[int, tuple[RegisteredType, TypeDeclaration]]] = {}
 """The results of ``find_type`` by the identity of the registered type, which the entry keeps alive."""
 
 
-def known_types(config: Config) -> Mapping[str, RegisteredType]:
-    """Return all types by case-folded name."""
-    return config.types or LEVEL0_TYPES
-
-
 def find_type(config: Config, name: str) -> TypeDeclaration | None:
-    """Return the declaration of a type by case-insensitive name, or None. It has its traits at every level."""
-    known = known_types(config).get(name.casefold())
+    """Return the declaration of a type by case-insensitive name, or None."""
+    known = config.types.get(name.casefold())
     if known is None:
         return None
     cached = _effective.get(id(known))
     if cached is None:
         if len(_effective) >= 2 * RESOURCE_TYPES_MAX:
             _effective.clear()
-        info = known.effective
-        cached = _effective[id(known)] = known, info if info.package or info.api_version else with_traits(info)
+        cached = _effective[id(known)] = known, known.effective
     return cached[1]
 
 
 def type_of(config: Config, resource: Resource) -> TypeDeclaration:
     """Return the declaration of a resource's type, or one without properties if the type is not registered."""
-    return find_type(config, resource.type) or with_traits(TypeDeclaration(name=resource.type, description=""))
+    return find_type(config, resource.type) or TypeDeclaration(name=resource.type, description="")
 
 
 def has_capability(config: Config, resource: Resource, capability: Capability) -> bool:
@@ -60,18 +52,16 @@ def is_disk(config: Config, resource: Resource) -> bool:
 
 def type_names(config: Config) -> list[str]:
     """Return the names of all types in alphabetical order."""
-    return sorted((known.name for known in known_types(config).values()), key=str.casefold)
+    return sorted((known.name for known in config.types.values()), key=str.casefold)
 
 
-def check_private(config: Config, info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+def check_private(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     """Validate private properties against the declaration, as every node can. Returns one sentence per problem.
 
     A missing or empty required property is a problem, so call this only for a resource that is to go online: an
     administrator may create a resource first and set its properties later. Checks that need the type's own code have
     run before the values arrive here, and run again before the resource comes online.
     """
-    if not config.types:
-        return check_level0(info, values)
     return (*check_kinds(info, values), *missing_values(info, values))
 
 

@@ -52,7 +52,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         found = [*setting_problems(config, owner, undeclared), *_escaping_paths(owner, info)]
         found += _implausible_durations(owner, info)
         found += _implausible_timeouts(owner, info)
-        found += _exposed_secrets(config, owner, info)
+        found += _exposed_secrets(owner, info)
         found += level_mistakes(config, owner)
         found += reset_mistakes(config, owner)
         found += shell_mistakes(config, owner)
@@ -113,9 +113,9 @@ def _is_round_only_in_seconds(number: int) -> bool:
     return number > 1_000 and number % 300 == 0 and number % 500 != 0
 
 
-def _exposed_secrets(config: Config, resource: Resource, info: TypeDeclaration | None) -> Iterator[SettingProblem]:
+def _exposed_secrets(resource: Resource, info: TypeDeclaration | None) -> Iterator[SettingProblem]:
     """Find a variable that is both plain and secret, and passwords that keep a plain property out of exports."""
-    if info is None or info.property_named(SECRET_ENVIRONMENT) is None or config.level < 3:
+    if info is None or info.property_named(SECRET_ENVIRONMENT) is None:
         return
     if both := _variables(resource, ENVIRONMENT) & _variables(resource, SECRET_ENVIRONMENT):
         variable = min(both)
@@ -149,7 +149,7 @@ def _of_time_zone(config: Config, being_set: Collection[str]) -> Iterator[Settin
 
 def _of_group(config: Config, group: Group) -> Iterator[SettingProblem]:
     given = (group.failback_window_start_h >= 0, group.failback_window_end_h >= 0)
-    if all(given) and config.level >= 4 and config.utc_offset_min and not config.time_zone:
+    if all(given) and config.utc_offset_min and not config.time_zone:
         reason = "it does not follow daylight saving time until the cluster's property TimeZone is set"
         yield SettingProblem(name=_WINDOW[0], reason=reason, certain=False)
     if given[0] != given[1]:

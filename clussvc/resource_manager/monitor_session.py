@@ -172,7 +172,7 @@ class MonitorSession:
     def resume(self, kept: SavedMonitors) -> None:
         """Adopt monitors that are already running after an in-place restart."""
         self._pool.resume(kept)
-        # An earlier release had no monitors for packages, so the next update must look for missing ones.
+        # The next update must look for packages that have no monitor yet.
         self._types = None
 
     def unready(self, config: Config | None) -> list[str]:

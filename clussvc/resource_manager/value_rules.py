@@ -1,7 +1,6 @@
 """Validation rules for private properties that a declaration cannot express.
 
-Types call them when an administrator sets values. Clusters at functional level 0 also call them in ``apply``
-(:mod:`clussvc.compat.level0_types`), so the texts used there are frozen. Each rule returns one sentence per problem.
+Types call them when an administrator sets values. Each rule returns one sentence per problem.
 """
 
 from __future__ import annotations

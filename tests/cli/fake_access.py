@@ -23,7 +23,6 @@ from clussvc.constraints.availability import stopping_dependents
 from clussvc.fencing.agents import AgentMetadata
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.updates import (
     AddJoinToken,
     AdmitNode,
@@ -326,7 +325,7 @@ class FakeAccess:
             self.executed.append((update, request))
             if not self.quorum:
                 return reports.no_quorum("NODE1", "1 of 2 votes needed")
-            refusal = self._propose(update, request, author_at_level(self._config, author))
+            refusal = self._propose(update, request, author)
             self._sessions.on_config(self.config(), None if refusal else update)
             if refusal is None and not self.hold:
                 self.settle()

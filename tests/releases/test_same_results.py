@@ -1,7 +1,4 @@
-"""At a released level, today's ``apply`` reaches the same configuration as that release, entry by entry.
-
-A node replays the journals that earlier releases have stored, so this covers every release.
-"""
+"""At the level of the previous release, today's ``apply`` reaches the same configuration, entry by entry."""
 
 from __future__ import annotations
 
@@ -16,33 +13,29 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.compat.level0_types import LEVEL0_TYPES
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.apply.resource_types import with_types
-from clussvc.global_update.format_versions import allowed_at_level, author_at_level
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.recent_requests import without_prose
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
-from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.resources.resource_type import for_level
 from clussvc.resources.types.catalogue import built_in_declarations
-from tests.releases.released import PREVIOUS, RELEASES, released
+from tests.releases.released import PREVIOUS, released
 from tests.unit.global_update.apply import test_invariants as laws
 
 pytestmark = pytest.mark.suite("compatibility")
 
-# These programs run in the earlier releases, and must use their module names.
+# These programs run in the previous release, and must use its module names.
 OLD_NODE = """
 import sys
 from clussvc import codec
-try:
-    from clussvc.global_update.apply.entry import apply
-except ImportError:  # Before 0.3.0.
-    from clussvc.global_update.apply import apply
+from clussvc.global_update.apply.entry import apply
 for line in sys.stdin:
     config, proposal = map(bytes.fromhex, line.split())
     applied = apply(codec.decode_config(config), codec.decode_proposal(proposal))
-    print(codec.encode_config(applied.config).hex(), flush=True)
+    print(codec.encode_config(applied.config).hex(), codec.config_digest(applied.config), flush=True)
 """
 OLD_TYPES = """
 import json
@@ -70,57 +63,38 @@ PROPERTY_CHANGES = st.one_of(
 STEPS = st.lists(laws.STEPS | st.tuples(laws.REQUESTS, st.just(True), PROPERTY_CHANGES), min_size=15, max_size=50)
 
 
-@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
-def old_node(request):
-    """The level of a release, and a function that applies a proposal with its code."""
-    environment = {**os.environ, "PYTHONPATH": str(released(request.param.commit))}
+@pytest.fixture(scope="module")
+def old_apply():
+    """A function that applies a proposal with the code of the previous release."""
+    environment = {**os.environ, "PYTHONPATH": str(released(PREVIOUS.commit))}
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
     with subprocess.Popen([sys.executable, "-c", OLD_NODE], cwd="/", env=environment, **pipes) as process:
 
         def applied(config, entry):
             print(codec.encode_config(config).hex(), entry.hex(), file=process.stdin, flush=True)
-            return bytes.fromhex(process.stdout.readline())
+            encoded, digest = process.stdout.readline().split()
+            return bytes.fromhex(encoded), digest
 
-        yield request.param.level, applied
+        yield applied
 
 
 @given(steps=STEPS, base=st.sampled_from([laws.BASE, laws.PARALLEL]))
 @settings(laws.LIMITS, max_examples=60)
-def test_both_releases_reach_the_same_configuration(old_node, steps, base):
-    level, old_apply = old_node
-    config = replace(base, level=level, recent={})
-    if level:
-        config = with_types(config, [each.declaration for each in LEVEL0_TYPES.values()])
+def test_both_releases_reach_the_same_configuration(old_apply, steps, base):
+    types = (for_level(info, PREVIOUS.level) for info in built_in_declarations() if info.name.startswith("Generic"))
+    config = with_types(replace(base, level=PREVIOUS.level, types={}, recent={}), types)
     for request, fit, drawn in steps:
         proposal = laws.proposal(request, laws.fitted(config, drawn) if fit else drawn)
-        proposal = replace(proposal, author=author_at_level(config, proposal.author))
         if isinstance(proposal.update, updates.SetLevel) or not allowed_at_level(config, proposal.update):
             continue
         try:
             entry = codec.encode_proposal(proposal)
         except ClusterError:
             continue
-        expected = old_apply(config, entry)
+        expected, digest = old_apply(config, entry)
         config = apply(config, codec.decode_proposal(entry)).config
-        if level == 1 and isinstance(proposal.update, updates.SetQuorum):
-            # 0.2.0 and 0.3.0 disagree on whether this takes a change number.
-            config = replace(config, changes=codec.decode_config(expected).changes)
-        assert codec.decode_config(expected) == config, proposal.update
-        assert expected == codec.encode_config(config), proposal.update
-
-
-def test_only_0_2_0_numbers_a_quorum_change_differently(old_node):
-    """Shows that the exemption above is needed."""
-    level, old_apply = old_node
-    config = replace(laws.BASE, level=level, recent={})
-    quorum = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="1" * 16, sectors=25_600, generation=1)
-    proposal = laws.proposal(1, updates.SetQuorum(quorum=quorum, voters_version=config.voters_version))
-    proposal = replace(proposal, author=author_at_level(config, proposal.author))
-
-    expected = codec.decode_config(old_apply(config, codec.encode_proposal(proposal)))
-
-    assert expected.quorum.on_disk
-    assert (expected.changes != apply(config, proposal).config.changes) == (level == 1)
+        assert without_prose(codec.decode_config(expected)) == without_prose(config), proposal.update
+        assert digest == codec.config_digest(config), proposal.update
 
 
 def test_old_nodes_can_run_resources_under_todays_declarations():

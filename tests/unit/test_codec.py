@@ -15,7 +15,15 @@ from hypothesis import strategies as st
 
 from clussvc import codec
 from clussvc.global_update import updates
-from clussvc.global_update.updates import Batch, CreateGroup, DeleteGroup, Proposal, SetGroupProperties, Update
+from clussvc.global_update.updates import (
+    Batch,
+    CreateGroup,
+    DeleteGroup,
+    ExpectValue,
+    Proposal,
+    SetGroupProperties,
+    Update,
+)
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId
@@ -227,24 +235,27 @@ def test_an_unknown_format_version_is_refused_with_a_remedy() -> None:
 EXPECTING = SetGroupProperties(group=GroupId("g"), private={"p": "new"}, expected_private={"p": None})
 
 
-def test_an_update_without_new_fields_is_written_as_the_first_release_wrote_it() -> None:
-    """Journals in that format exist, and a node of that release must be able to read this node's proposals."""
+def test_an_update_without_new_fields_is_written_and_read_as_stored_journals_have_it() -> None:
     update = SetGroupProperties(group=GroupId("g"), common={"Description": "d"}, private={"p": 1})
     old = b"\x01\x95\xa1r\x01\x07\xb2SetGroupProperties"
     old += b"\x83\xa5group\xa1g\xa6common\x81\xabDescription\xa1d\xa7private\x81\xa1p\x01"
-    assert old == codec.encode_proposal(a_proposal(update))
-    assert a_proposal(update) == codec.decode_proposal(old)
+    assert b"\x10" + old[1:] == codec.encode_proposal(a_proposal(update))
+    for version in range(1, codec.PROPOSAL_VERSION_MAX + 1):
+        assert a_proposal(update) == codec.decode_proposal(bytes([version]) + old[1:])
+
+
+PRECONDITION = ExpectValue(kind="cluster", subject="", name="Description", digest="")
 
 
 @pytest.mark.parametrize(
-    "update", [EXPECTING, Batch(updates=(Batch(updates=(EXPECTING,)),))], ids=["alone", "in batches"]
+    "update", [PRECONDITION, Batch(updates=(Batch(updates=(PRECONDITION,)),))], ids=["alone", "in batches"]
 )
 def test_a_precondition_is_never_skipped_by_a_release_that_does_not_know_it(update: Update) -> None:
     """The proposal uses a newer format version, and is refused if it claims the older one."""
     data = codec.encode_proposal(a_proposal(update))
-    assert 2 == data[0]
+    assert 17 == data[0]
     assert a_proposal(update) == codec.decode_proposal(data)
-    assert "format version 1 does not have" in decoding_fails(b"\x01" + data[1:]).message
+    assert "format version 16 does not have" in decoding_fails(b"\x10" + data[1:]).message
 
 
 def test_an_unknown_update_is_refused_by_name() -> None:

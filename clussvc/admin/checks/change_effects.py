@@ -45,7 +45,7 @@ def effect_notes(
     if not running or not changed or changed == [RELOAD_REQUEST]:
         return
     subject, names = f"Resource {resource.name!r}", ", ".join(changed)
-    restart = restart_advice("", config, resource)
+    restart = restart_advice("", resource)
     has_signal = info.property_named(RELOAD_REQUEST) and desired.private.get(RELOAD_SIGNAL)
     if own:
         yield from filter(None, own)

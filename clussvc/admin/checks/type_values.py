@@ -173,7 +173,7 @@ def _objection(
     info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
     if info is None:
         return None, {}
-    if check_private(config, info, resource.private):
+    if check_private(info, resource.private):
         return _narrower_refusal(info, resource, names), {}  # The values are incomplete, or ``apply`` will refuse them.
     try:
         problems = access.value_problems(info.name, complete_private(info, resource.private))

@@ -42,12 +42,13 @@ from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.figures import METRICS_TOPIC, running_on
 from clussvc.model.security.access_lists import SECURITY
 from clussvc.model.user_input.file_digests import with_digests
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL
-from clussvc.resource_manager.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
+from clussvc.resource_manager.checkpoints import checkpoints_of, normalize_path, unsaved_warnings
 from clussvc.resource_manager.known_types import is_disk
 
 if TYPE_CHECKING:
@@ -237,7 +238,7 @@ class ResourceHandler(Handler):
             {
                 "path": each.path,
                 "node": self.config.node_name(each.node) if each.node is not None else "",
-                "bytes": counted_size(self.config, each.content),
+                "bytes": checkpoint_size(each.content),
                 "problem": unsaved_warnings(resource).get(each.id, ""),
             }
             for each in checkpoints_of(self.config, resource.id)

@@ -15,7 +15,7 @@ from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import type_refused
 from clussvc.model.resources.resource_type import for_level
-from clussvc.resource_manager.known_types import known_types, type_names
+from clussvc.resource_manager.known_types import type_names
 from clussvc.resource_manager.type_versions import version_conflict
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class ResourceTypeHandler(Handler):
 
     @answers(api.resource_type.private)
     def private(self, name: str | None = None) -> list[PropertyRow]:
-        known = known_types(self.config)
+        known = self.config.types
         names = [self.type_info(name).name] if name else type_names(self.config)
         return [line for each in names for line in private_rows(self.config, known[each.casefold()], each)]
 
@@ -89,6 +89,6 @@ class ResourceTypeHandler(Handler):
     @makes(api.resource_type.set_private)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         info = self.type_info(name)
-        present = known_types(self.config)[info.name.casefold()].private
+        present = self.config.types[info.name.casefold()].private
         changes = private_changes(f"resource type {info.name!r}", present, None, assigned, reset)
         return updates.SetTypeProperties(type=info.name, private=raise_if_refused(changes))

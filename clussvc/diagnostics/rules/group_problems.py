@@ -84,7 +84,7 @@ def availability_problems(snapshot: Snapshot) -> Iterator[Problem]:
         if group.parallel and config.instances_of(group.id):
             continue
         resources = list(config.resources_of(group.id))
-        needed = {each.id: each for each in without_spares(config, resources)}
+        needed = {each.id: each for each in without_spares(resources)}
         found = [
             problem if each.id in needed else problem.degraded()
             for each in resources

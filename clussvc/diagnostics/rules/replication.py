@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.compat.replica_status import is_disconnected, lowered_settings, settings_pending_restart
-from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
 from clussvc.diagnostics.rules.start_advice import start_advice
@@ -29,7 +28,7 @@ from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
-from clussvc.model.resources.replicas import NOT_STREAMING
+from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.switchover import ReplicaReport
@@ -183,8 +182,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
     running = resource is not None and resource.state is ResourceState.ONLINE
     statuses = {each.node: each for each in primary.standings}
     own, newest = statuses.get(node.name), statuses.get(config.node_name(owner))
-    outdated = NOT_CAUGHT_UP.at_level(config.level)
-    current = own is not None and own.words != outdated
+    current = own is not None and own.words != NOT_CAUGHT_UP
     in_sync = node.id in primary.in_step if primary.in_step and not uses_scores(config, primary) else None
     candidate = None
     if uses_scores(config, primary):
@@ -194,7 +192,14 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         candidate = False
     is_spare_now = in_sync is False and running and is_spare(config, primary, node.id)
     lag_bytes = lag_ms = None
-    if own and own.until_ms and newest and newest.until_ms and newest.words != outdated and (current or not in_sync):
+    if (
+        own
+        and own.until_ms
+        and newest
+        and newest.until_ms
+        and newest.words != NOT_CAUGHT_UP
+        and (current or not in_sync)
+    ):
         lag_bytes = max(newest.fitness - own.fitness, 0)
         if current:
             lag_ms = max(newest.until_ms - own.until_ms, 0) if lag_bytes else 0
@@ -443,7 +448,7 @@ def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
             lowered = lowered_settings(each.status)
             if lowered:
                 cause += f", and a switchover cannot lower {lowered}"
-                step = restart_advice("Restart the primary on its node:", config, service.primary)
+                step = restart_advice("Restart the primary on its node:", service.primary)
             yield of_resource(config, service.primary)(
                 code=RESTART_PENDING,
                 summary=f"{service.primary.name} has a restart pending",

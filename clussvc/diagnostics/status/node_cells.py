@@ -34,8 +34,7 @@ def node_cells(config: Config, group: Group, status: GroupSummary) -> Iterator[s
     unready = set(unready_nodes(config, resources))
     unready.update(failure.node for each in resources for failure in each.failures if not failure.recovered)
     here: dict[NodeId | None, GroupState] = {
-        each.owned: group_state(without_spares(config, config.resources_of(each.id)))
-        for each in config.instances_of(group.id)
+        each.owned: group_state(without_spares(config.resources_of(each.id))) for each in config.instances_of(group.id)
     }
     if group.owned is not None:
         here[group.owned] = status.state

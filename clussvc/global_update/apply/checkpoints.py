@@ -13,13 +13,14 @@ from clussvc.model.config import Checkpoint, Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument, limit_reached
+from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.model.settings import (
     CHECKPOINT_BYTES_MAX,
     CHECKPOINT_BYTES_SUM_MAX,
     CHECKPOINTS_MAX,
     RESOURCE_CHECKPOINT_BYTES_MAX,
 )
-from clussvc.resource_manager.checkpoints import checkpoint_id, counted_size, path_problem
+from clussvc.resource_manager.checkpoints import checkpoint_id, path_problem
 
 _STATUS_NOT_FOUND = 5032
 """ERROR_CLUSTER_CHECKPOINT_NOT_FOUND."""
@@ -30,12 +31,6 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
-    if not config.level:
-        return bad_argument(
-            "Checkpoints need functional level 1; run '{command}' first.",
-            "checkpoints-need-level",
-            command=Suggestion("upgrade finish"),
-        )
     if resource.instance_of is not None or config.groups[resource.group].parallel:
         return bad_argument(
             "Resource {resource!r} runs on several nodes at once, so it cannot have checkpoints.",
@@ -51,10 +46,10 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
             return bad_argument("'{path}' {reason}. Nothing was changed.", path=path[:200], reason=reason)
         known = checkpoint_id(resource.id, path)
         old = checkpoints.get(known)
-        if old is not None and config.level >= 2:
+        if old is not None:
             # Monitors can restore both encrypted and plain content, so it is kept until the owner replaces it.
             checkpoints[known] = replace(old, secret=update.secret)
-        elif old is None or old.secret != update.secret:
+        else:
             checkpoints[known] = Checkpoint(id=known, resource=resource.id, path=path, secret=update.secret)
     if len(checkpoints) > CHECKPOINTS_MAX:
         return limit_reached(Message("checkpoints", "checkpoints"), CHECKPOINTS_MAX)
@@ -79,10 +74,10 @@ def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
     others = [each for each in config.checkpoints.values() if each.id != old.id]
     limits = (
         (0, CHECKPOINT_BYTES_MAX, "this path"),
-        (_size(config, others, old.resource), RESOURCE_CHECKPOINT_BYTES_MAX, "this resource"),
-        (_size(config, others), CHECKPOINT_BYTES_SUM_MAX, "all resources together"),
+        (_size(others, old.resource), RESOURCE_CHECKPOINT_BYTES_MAX, "this resource"),
+        (_size(others), CHECKPOINT_BYTES_SUM_MAX, "all resources together"),
     )
-    size = counted_size(config, update.content)
+    size = checkpoint_size(update.content)
     for used, limit, scope in limits:
         if used + size > limit:
             return bad_argument(
@@ -105,8 +100,8 @@ def without_checkpoints(config: Config, resource: ResourceId) -> Config:
     return config if len(left) == len(config.checkpoints) else replace(config, checkpoints=left)
 
 
-def _size(config: Config, checkpoints: list[Checkpoint], resource: ResourceId | None = None) -> int:
-    return sum(counted_size(config, each.content) for each in checkpoints if resource in (None, each.resource))
+def _size(checkpoints: list[Checkpoint], resource: ResourceId | None = None) -> int:
+    return sum(checkpoint_size(each.content) for each in checkpoints if resource in (None, each.resource))
 
 
 def _not_found(resource: str, path: str) -> Report:

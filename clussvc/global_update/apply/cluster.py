@@ -7,9 +7,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.autonomy.setting import AUTONOMY_LEVEL
-from clussvc.autonomy.switching import with_former_guarantee
-from clussvc.compat.stored_reasons import CLUSTER_CREATED
 from clussvc.global_update.apply.constraints import with_renamed_references
 from clussvc.global_update.apply.network.networks import find_network, with_network
 from clussvc.global_update.apply.quorum.change import check_quorum
@@ -18,7 +15,7 @@ from clussvc.global_update.apply.replacement import vacancy_named
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.names import check_name, check_new_name
-from clussvc.global_update.defaults import ADOPTED_LEVEL, adopt_defaults, initial_failover_delay
+from clussvc.global_update.defaults import ADOPTED_LEVEL, adopt_defaults
 from clussvc.global_update.instances import (
     check_instance_names_free,
     check_no_instance,
@@ -48,11 +45,12 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.config import Config, Group, JoinToken, Network, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NetworkId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.messages import Listed, Message
-from clussvc.model.properties import BadValue, common_changes, private_changes, profile_at_level
+from clussvc.model.properties import BadValue, common_changes, convert_profile, private_changes
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report, bad_argument, bad_property, limit_reached, object_exists, stale
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import JOIN_TOKENS_MAX, RELEASED_PROFILES, covering_lease_ms
 from clussvc.patching.values.settings import SCHEDULE_SETTINGS
 
@@ -85,6 +83,8 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
 
     The request id becomes the cluster id, because it is unique and the same on all nodes.
     """
+    if update.level < LEVEL_MIN:
+        return bad_argument("A new cluster needs functional level {level} or higher.", level=LEVEL_MIN)
     bad = (
         check_name("cluster", update.name)
         or check_name("node", update.node_name)
@@ -92,7 +92,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
     )
     if bad is not None:
         return bad
-    timing = profile_at_level(update.timing_profile, update.level)
+    timing = convert_profile(update.timing_profile)
     if isinstance(timing, BadValue):
         return bad_property("the cluster", "TimingProfile", timing.reason)
     if not -720 <= update.utc_offset_min <= 840:
@@ -113,8 +113,8 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
     group = Group(
         id=update.group,
         name=DEFAULT_GROUP_NAME,
-        released_because=CLUSTER_CREATED.at_level(update.level),
-        failover_delay_s=initial_failover_delay(update.level),
+        released_because="the cluster was created",
+        failover_delay_s=MEASURED_DELAY,
     )
     config = Config(
         cluster=ClusterId(str(request)),
@@ -145,8 +145,6 @@ def set_level(config: Config, update: SetLevel) -> Result:
     if not config.level < update.level <= LEVEL_MAX:
         return stale(f"the cluster is at level {config.level}")
     message = f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer join it."
-    if config.level < AUTONOMY_LEVEL <= update.level:
-        config = with_former_guarantee(config)
     raised = with_types(replace(config, level=update.level), update.types)
     records = event_records("cluster.level", message, kind="cluster", subject=config.name)
     if not config.level < ADOPTED_LEVEL <= update.level:

@@ -12,6 +12,7 @@ The other modules of this package handle the individual updates. This module imp
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from clussvc.autonomy.switching import enforce_autonomy
@@ -42,12 +43,15 @@ from clussvc.global_update.updates import (
 from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import ClusterId, NodeId, RequestId
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
 from clussvc.model.reports import Report, object_exists
 from clussvc.model.settings import RECENT_REQUESTS_MAX
 
 BATCH_UPDATES_MAX = 2_000
 """The maximum number of updates in a batch. A longer batch is refused entirely."""
+
+Step = Callable[[Config, Update, Proposal], Result]
 
 _EMPTY_CONFIG = Config(cluster=ClusterId(""), name="")
 """The state before the first log entry. It accepts only CreateCluster."""
@@ -76,17 +80,23 @@ def apply(config: Config | None, proposal: Proposal) -> Applied:
     If that is refused too, the result holds a configuration without a cluster (see :func:`cluster_exists`) that records
     the request id.
     """
+    assert config is None or config.level >= LEVEL_MIN or not cluster_exists(config), "clussvc.migrations converts it"
+    return apply_with(apply_update, config, proposal)
+
+
+def apply_with(step: Step, config: Config | None, proposal: Proposal) -> Applied:
+    """Apply an entry by the common rules, and each of its updates with ``step``. Migrations pass their own."""
     before = config if config is not None else _EMPTY_CONFIG
     if proposal.request in before.recent:
         return Applied(config=before, refusal=recent_refusal(before, proposal.request))
-    after, refusal, records = _apply_all(before, proposal)
+    after, refusal, records = _apply_all(step, before, proposal)
     refusal = refusal and with_existing_name(after, refusal)
-    stored = refusal and stored_refusal(refusal, after.level)
+    stored = refusal and stored_refusal(refusal)
     changes = number_changes(records, before.changes)
     return Applied(
         config=replace(after, recent=_remember(before, proposal.request, stored), changes=changes),
         refusal=refusal,
-        records=_bounded(records),
+        records=bounded_records(records),
     )
 
 
@@ -96,7 +106,7 @@ def config_after(config: Config, update: Update, proposer: NodeId, at_ms: int) -
     return apply(replace(config, recent={}), proposal).config
 
 
-def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:
+def _apply_all(step: Step, config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:
     update = proposal.update
     if not isinstance(update, Batch):
         updates: tuple[Update, ...] = (update,)
@@ -113,9 +123,9 @@ def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | Non
             # Refuse a quorum change inside a batch: the old quorum would have decided the updates that follow it.
             result: Result = quorum_in_batch()
         else:
-            result = _apply_one(config, each, proposal)
+            result = step(config, each, proposal)
         if isinstance(result, Accepted):
-            if config.level >= 1 and (proposal.author != NOBODY or isinstance(each, SetResourceProperties)):
+            if proposal.author != NOBODY or isinstance(each, SetResourceProperties):
                 records += with_audit_details(config, result.config, result.records, proposal.author, undone)
             else:
                 records += result.records
@@ -136,7 +146,7 @@ def _remember(config: Config, request: RequestId, refusal: Report | None) -> dic
     return recent
 
 
-def _bounded(records: list[Record]) -> tuple[Record, ...]:
+def bounded_records(records: list[Record]) -> tuple[Record, ...]:
     """Limit the records to RECORDS_PER_ENTRY_MAX. The last record gives the number omitted."""
     if len(records) <= RECORDS_PER_ENTRY_MAX:
         return tuple(records)
@@ -154,7 +164,7 @@ def _bounded(records: list[Record]) -> tuple[Record, ...]:
     )
 
 
-def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
+def apply_update(config: Config, update: Update, proposal: Proposal) -> Result:
     """Apply one update that is not a batch."""
     if isinstance(update, Batch):
         return nested_batch()
@@ -165,8 +175,13 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
     if not cluster_exists(config):
         return no_cluster()
     result = handle(config, update, proposal.at_ms)
-    if not isinstance(result, Accepted):
-        return result
+    if isinstance(result, Accepted):
+        result = enforce_autonomy(config, with_consequences(config, result, update), update)
+    return enforce_constraints(config, result, update, proposal.at_ms) if isinstance(result, Accepted) else result
+
+
+def with_consequences(config: Config, result: Accepted, update: Update) -> Accepted:
+    """Complete a handler's result with instances, tombstones, and the events of networks and farms."""
     after = result.config
     if _may_change_instances(config, after, update):
         after, instance_records = with_instances(after, config)
@@ -177,10 +192,7 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
         result = replace(result, records=(*result.records, *of_networks))
     if of_farms := farm_events(config, after, update):
         result = replace(result, records=(*result.records, *of_farms))
-    result = enforce_autonomy(config, result, update)
-    if not isinstance(result, Accepted):
-        return result
-    return enforce_constraints(config, result, update, proposal.at_ms) if config.level >= 2 else result
+    return result
 
 
 def _may_change_instances(before: Config, after: Config, update: Update) -> bool:

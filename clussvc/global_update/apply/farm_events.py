@@ -14,22 +14,20 @@ from clussvc.model.config import Config
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.nlb.config.properties import TYPE_NAME
-from clussvc.nlb.farm_state import Farm, FarmHealth, farm_alone, farm_of
+from clussvc.nlb.farm_state import Farm, FarmHealth, farm_of
 
 CAUSES_MAX: Final = 4
 
 
 def farm_events(before: Config, after: Config, update: Update) -> tuple[Record, ...]:
     """Return an event if the update has changed the health of a farm, or which hosts serve."""
-    if after.level < 2 or not isinstance(update, SetResourceProperties | SetResourceWarning):
+    if not isinstance(update, SetResourceProperties | SetResourceWarning):
         return ()
     resource = before.resources.get(update.resource)
     if resource is None or resource.type != TYPE_NAME:
         return ()
     base = resource.instance_of or resource.id
-    # At level 2, the events must equal those that release 0.3.0 derives.
-    read_farm = farm_of if after.level >= 3 else farm_alone
-    old, new = (read_farm(each, each.resources[base]) for each in (before, after))
+    old, new = (farm_of(each, each.resources[base]) for each in (before, after))
     if old is None or new is None or not (old.wanted and new.wanted) or _summary(old) == _summary(new):
         return ()
     causes = [each.cause for each in new.problems if each.cause != new.headline]

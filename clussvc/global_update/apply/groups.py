@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from clussvc.compat.resource_events import except_for
-from clussvc.compat.stored_reasons import BECOMING_PARALLEL, STARTED_ON_NODE
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self
 from clussvc.global_update.apply.ownership import with_pending_move, without_failures
@@ -14,7 +13,6 @@ from clussvc.global_update.checks.constraints import check_not_referenced, with_
 from clussvc.global_update.checks.eligibility import check_can_own, check_possible_owner
 from clussvc.global_update.checks.names import check_new_name
 from clussvc.global_update.checks.prerequisites import check_prerequisites
-from clussvc.global_update.defaults import initial_failover_delay
 from clussvc.global_update.instances import (
     check_instance_names_free,
     check_no_instance,
@@ -63,7 +61,7 @@ from clussvc.model.reports import (
     node_is_paused,
     object_exists,
 )
-from clussvc.model.resources.starts import STARTS_LEVEL
+from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resource_manager.dependency import disabled_resources
@@ -95,7 +93,7 @@ def create_group(config: Config, update: CreateGroup) -> Result:
         name=update.name,
         move=move,
         released_because="the group was created",
-        failover_delay_s=initial_failover_delay(config.level),
+        failover_delay_s=MEASURED_DELAY,
     )
     return Accepted(
         config=with_groups(config, [group]),
@@ -151,7 +149,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     if isinstance(private, Report):
         return private
     given = replace(group, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
-    if "failover_delay_s" in common and config.level >= STARTS_LEVEL:
+    if "failover_delay_s" in common:
         given = replace(given, failover_delay_was_set=True)
     changed = with_valid_constraints(config, given)
     if isinstance(changed, Report):
@@ -162,7 +160,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
             return bad
         if changed.owned is not None:
             # The owner must release the group before instances are created (rule R1).
-            because = BECOMING_PARALLEL.at_level(config.level, group.name)
+            because = f"{group.name} is becoming a parallel group"
             changed = replace(changed, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because))
     instances = config.instances_of(group.id) if "persistent_state" in common else []
     updated_instances = [replace(each, persistent_state=changed.persistent_state) for each in instances]
@@ -303,7 +301,7 @@ def _online_alone(config: Config, group: Group, update: OnlineGroup) -> Result:
         return bad
     wanted = replace(group, persistent_state=True, halted=False, failover=None)
     if update.to is not None and update.to != group.owned:
-        because = STARTED_ON_NODE.at_level(config.level, config.node_name(update.to))
+        because = f"an administrator started it on {config.node_name(update.to)}"
         wanted = with_pending_move(wanted, update.to, MoveCause.ADMIN, because, bring_online=True)
     resources = [
         replace(resource, persistent_state=True, online_ticket=resource.online_ticket + 1, failures=())

@@ -12,7 +12,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.compat.events import is_heartbeat_timeout
-from clussvc.compat.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
 from clussvc.global_update.apply.fencing import end_pending_fence, without_fence_waits
@@ -55,7 +54,6 @@ from clussvc.model.reports import (
     Report,
     Severity,
     bad_argument,
-    needs_level,
     node_in_quarantine,
     node_is_down,
     node_not_paused,
@@ -66,7 +64,6 @@ from clussvc.model.reports import (
 from clussvc.model.resources.clone_state import is_orphaned
 from clussvc.model.resources.failures import failed_operation
 from clussvc.model.resources.node_attributes import (
-    ATTRIBUTES_LEVEL,
     ATTRIBUTES_MAX,
     TOTAL_LENGTH_MAX,
     attribute_problem,
@@ -101,7 +98,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         # The previous incarnation has ended without being declared down.
         lost, _ = _count_loss(config, node, at_ms)
         if config.quarantined(lost, at_ms):
-            because = REJOINS_TOO_OFTEN.at_level(config.level, because)
+            because = f"{because}, and it has rejoined too often"
             return _declare_down(config, node, at_ms, because=because, stopped=False)
         node = lost
     admitted = _next_incarnation(node, update)
@@ -109,7 +106,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         with_node(without_fence_waits(config, node.id), admitted),
         admitted,
         MoveCause.NODE_DOWN,
-        NODE_REJOINED.at_level(config.level, node.name),
+        f"{node.name} rejoined and released its groups",
         at_ms,
     )
     if update.boot != node.boot:
@@ -132,8 +129,6 @@ def _without_failures_on(config: Config, node: Node) -> Config:
 
     A stop failure stays. It may have caused the reboot, and a failback would then cause the next one.
     """
-    if config.level < 4:
-        return config
     changed = []
     for resource in config.resources.values():
         kept = tuple(
@@ -189,7 +184,7 @@ def mark_for_failback(config: Config, node: Node) -> Config:
 def _mark_for_separation(config: Config) -> Config:
     """Mark the groups that share a node despite soft anti-affinity, because another node has become available."""
     sharing: dict[tuple[NodeId, str], list[Group]] = {}
-    for group in config.groups.values() if config.level >= 2 else ():
+    for group in config.groups.values():
         if group.anti_affinity and group.owner is not None:
             for name in group.anti_affinity_classes:
                 sharing.setdefault((group.owner, name), []).append(group)
@@ -386,8 +381,7 @@ def _declare_down(
 ) -> Accepted:
     lost, quarantine_events = (node, ()) if stopped else _count_loss(config, node, at_ms)
     down = replace(lost, up=False, stopping=False, down_because=because, fence_failure="", unsettled=False)
-    if config.level >= 2:
-        down = replace(down, down_ms=at_ms, stopped=stopped, unfence_failure="")
+    down = replace(down, down_ms=at_ms, stopped=stopped, unfence_failure="")
     cause = MoveCause.NODE_STOPPING if stopped else MoveCause.NODE_DOWN
     verb = "was stopped" if stopped else "went down"
     is_late = is_heartbeat_timeout(because) and config.follows_outage(at_ms)
@@ -514,8 +508,8 @@ def resume_node(config: Config, update: ResumeNode) -> Result:
 
 
 def _still_away(config: Config, node: Node) -> tuple[GroupId, ...]:
-    """Return the drained groups that a resumed node goes on waiting for. Below functional level 3 it forgets them."""
-    drained = (config.groups[key] for key in node.drained if key in config.groups and config.level >= 3)
+    """Return the drained groups that a resumed node goes on waiting for."""
+    drained = (config.groups[key] for key in node.drained if key in config.groups)
     away = (group for group in drained if group.owned != node.id or group.move is not None)
     return tuple(group.id for group in away if not group.moved_by_hand)
 
@@ -551,8 +545,6 @@ def set_node_attributes(config: Config, update: SetNodeAttributes) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    if config.level < ATTRIBUTES_LEVEL:
-        return needs_level(ATTRIBUTES_LEVEL, config.level)
     if update.transient and not node.up:
         return node_is_down(node.name, node.down_because)
     for name in sorted(update.values):

@@ -24,7 +24,6 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import (
     FAILED_ATTEMPT,
-    FAILED_ATTEMPT_LEVEL,
     RELOAD_DUE,
     RELOAD_DUE_LEVEL,
     code_in,
@@ -51,7 +50,7 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
         return _set_disk_protection(config, resource, update)
     node = config.node_name(update.node)
     records: tuple[Record, ...] = ()
-    has_events = code_in(update.key) != FAILED_ATTEMPT or config.level < FAILED_ATTEMPT_LEVEL
+    has_events = code_in(update.key) != FAILED_ATTEMPT
     has_events = has_events and (code_in(update.key) != RELOAD_DUE or config.level < RELOAD_DUE_LEVEL)
     if has_events and update.text and update.key not in resource.warnings:
         records = _record("resource.warning", resource, node, f"on {node}", update.text, Severity.WARNING)
@@ -136,8 +135,8 @@ def with_reload_due(config: Config, previous: Resource) -> Config:
 
 
 def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]:
-    """Mark these resources as not having run with their current values (``unproven``), from functional level 2 on."""
-    return [replace(each, unproven=config.changes + 1) if config.level >= 2 else each for each in resources]
+    """Mark these resources as not having run with their current values (``unproven``)."""
+    return [replace(each, unproven=config.changes + 1) for each in resources]
 
 
 def resources_stable(config: Config, update: ResourcesStable) -> Result:

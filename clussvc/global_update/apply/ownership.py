@@ -75,15 +75,15 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
             return bad
     if group.owned is None and update.cause is not MoveCause.ADMIN:
         return stale(f"group {group.name!r} has no owner, so it is assigned, not moved")
-    if group.owned is not None and group.move is not None and not _replaces(config, group.move, update):
+    if group.owned is not None and group.move is not None and not _replaces(group.move, update):
         return group_is_moving(group.name, f" to {config.node_name(group.move.to)}" if group.move.to else "")
     if update.to is not None and update.to == group.owned:
         return Accepted(config=config)
     moving = with_pending_move(group, update.to, update.cause, update.because)
-    if update.cause is MoveCause.NETWORK_FAILURE and config.level >= 1:
+    if update.cause is MoveCause.NETWORK_FAILURE:
         noted = (*moving.network_failovers, update.at_ms or at_ms)[-FAILOVER_HISTORY_MAX:]
         moving = replace(moving, network_failovers=noted)
-    elif update.cause in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE):
+    elif update.cause is MoveCause.RESOURCE_FAILURE:
         moving = _count_failover(moving, update.at_ms or at_ms)
     if update.cause in CONSTRAINT_CAUSES and update.to is None:
         return Accepted(config=with_groups(config, [moving]), records=stopping_event(config, group, update.because))
@@ -133,14 +133,14 @@ def cancel_move(config: Config, update: CancelMove) -> Result:
     )
 
 
-def _replaces(config: Config, move: Move, update: MoveGroup) -> bool:
+def _replaces(move: Move, update: MoveGroup) -> bool:
     """Return whether the update may replace a pending move that has no target.
 
     The coordinator may choose that target, and anybody may move a group that is only stopping for a constraint.
     """
     if move.to is None and move.cause in CONSTRAINT_CAUSES:
         return True
-    return config.level >= 1 and move.to is None and update.cause is move.cause and update.epoch is not None
+    return move.to is None and update.cause is move.cause and update.epoch is not None
 
 
 def _instance_locations(config: Config, group: Group) -> list[str]:
@@ -158,8 +158,6 @@ def without_failures(group: Group) -> Group:
 
 def with_new_tenure(config: Config, group: GroupId) -> Config:
     """Return the configuration in which no node can resume what it holds suspended of this group (rule R1)."""
-    if config.level < 2:
-        return config
     config = replace(config, tenures=config.tenures + 1)
     return with_groups(config, [replace(config.groups[group], tenure=config.tenures)])
 
@@ -186,7 +184,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         return bad
     by_hand = group.move is not None and group.move.cause is MoveCause.ADMIN
     # A pending failback survives a restart of the owner.
-    stays = config.level >= 2 and group.move is None and update.to == group.owner
+    stays = group.move is None and update.to == group.owner
     assigned = replace(
         group,
         owner=update.to,
@@ -235,8 +233,6 @@ def _without_ended_returns(config: Config, before: Group, assigned: Group) -> Co
 
 def _with_constraint_state(config: Config, before: Group, assigned: Group, at_ms: int) -> list[Group]:
     """Return a newly assigned group with the state that its constraints need, and the group that it has followed."""
-    if config.level < 2:
-        return [assigned]
     move, stays = before.move, assigned.owner == before.owner
     cause = move.cause if move is not None else before.released_cause
     wait = StartWait.NONE

@@ -255,6 +255,6 @@ def _check_same_owner(config: Config, resource: Resource, source: Group, target:
             config.node_name(source.owned),
             target.name,
             config.node_name(target.owned),
-            to=config.node_name(target.owned) if target.owned is not None and config.level else "",
+            to=config.node_name(target.owned) if target.owned is not None else "",
         )
     return None

@@ -16,13 +16,12 @@ from clussvc.global_update.updates import (
     SetTypeProperties,
 )
 from clussvc.model.config import Config
-from clussvc.model.messages import Message, Suggestion
+from clussvc.model.messages import Message
 from clussvc.model.properties import common_changes, common_values, private_changes
 from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,
     Severity,
-    bad_argument,
     limit_reached,
     type_in_use,
     type_is_built_in,
@@ -36,7 +35,6 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     for_level,
 )
-from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.settings import RESOURCE_TYPES_MAX
 from clussvc.resource_manager.known_types import type_names
 from clussvc.resource_manager.type_versions import version_conflict
@@ -46,7 +44,7 @@ UNREADY_NAMED_MAX: Final = 5
 
 
 def with_types(config: Config, declarations: Iterable[TypeDeclaration]) -> Config:
-    """Return the configuration with the built-in types that it lacks, and with the traits that its level allows."""
+    """Return the configuration with the built-in types that it lacks, and with the defaults that its level allows."""
     types = dict(config.types)
     for declaration in (for_level(info, config.level) for info in declarations):
         key = declaration.name.casefold()
@@ -60,12 +58,6 @@ def with_types(config: Config, declarations: Iterable[TypeDeclaration]) -> Confi
 def register_type(config: Config, update: RegisterType) -> Result:
     """Register a new type or a newer declaration of a known one. The administrators' overrides are kept."""
     new = update.declaration
-    if not config.types:
-        return bad_argument(
-            "This cluster supports only the resource types of release 0.1.0; run '{command}' first.",
-            "types-need-level",
-            command=Suggestion("upgrade finish"),
-        )
     if problem := declaration_problem(new):
         return type_refused(new.name[:64], problem)
     known = config.types.get(new.name.casefold())
@@ -90,9 +82,9 @@ def register_type(config: Config, update: RegisterType) -> Result:
                     version=old.version,
                 ),
             )
-        if config.level >= TRAITS_LEVEL and (conflict := version_conflict(config, new)):
+        if conflict := version_conflict(config, new):
             return type_refused(new.name, f"it {conflict.reason}; {conflict.remedy}")
-        if dropped := _dropped_property_in_use(config, old, new):
+        if dropped := dropped_property_in_use(config, old, new):
             return type_refused(new.name, dropped)
         message = f"Resource type {new.name} was updated to version {new.version}."
         registered = replace(known, declaration=new)
@@ -102,7 +94,7 @@ def register_type(config: Config, update: RegisterType) -> Result:
     )
 
 
-def _dropped_property_in_use(config: Config, old: TypeDeclaration, new: TypeDeclaration) -> str:
+def dropped_property_in_use(config: Config, old: TypeDeclaration, new: TypeDeclaration) -> str:
     """Describe a property that a resource uses but the new declaration drops. Empty if there is none."""
     if new.extensible:
         return ""

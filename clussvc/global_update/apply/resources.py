@@ -46,7 +46,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.messages import joined
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.programs.task_runs import RUNS, TASK_LEVEL
+from clussvc.model.programs.task_runs import RUNS
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import (
     Report,
@@ -62,7 +62,7 @@ from clussvc.model.reports import (
 from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
-from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
+from clussvc.model.user_input.file_digests import with_digests
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.dependency import (
     blocked_by,
@@ -139,11 +139,11 @@ def _with_properties(
     for name, value in private.items():
         known = info.property_named(name)
         spelled[known.name if known else name] = value
-    merged = private_changes(owner, resource.private, spelled, with_files=config.level >= FILES_LEVEL)
+    merged = private_changes(owner, resource.private, spelled, with_files=True)
     if isinstance(merged, Report):
         return merged
     complete = all(merged.get(known.name) not in (None, "", ()) for known in info.private if known.required)
-    problems = check_private(config, info, merged) if complete else check_kinds(info, merged)
+    problems = check_private(info, merged) if complete else check_kinds(info, merged)
     if spelled and problems:
         return bad_property(owner, ", ".join(spelled)[:255], joined(problems))
     changed = replace(resource, private=merged, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
@@ -151,10 +151,10 @@ def _with_properties(
     return changed if has_same_disks else replace(changed, disk_protection="")
 
 
-def _check_expected(config: Config, resource: Resource, update: SetResourceProperties) -> Report | None:
+def _check_expected(resource: Resource, update: SetResourceProperties) -> Report | None:
     """Check the preconditions of an update. They name files by digest, or the log entry would be twice as large."""
     present, expected = resource.private, update.expected_private
-    if expected and config.level >= FILES_LEVEL:
+    if expected:
         present, expected = with_digests(present), with_digests(expected)
     return check_expected_private(f"resource {resource.name!r}", present, expected)
 
@@ -194,7 +194,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
         return resource
     if resource.instance_of is not None and update.because:
         resource = config.resources[resource.instance_of]
-    bad = check_no_instance(config, resource) or _check_expected(config, resource, update)
+    bad = check_no_instance(config, resource) or _check_expected(resource, update)
     if bad is not None:
         return bad
     before = config
@@ -217,10 +217,10 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
         # Scripts set their values again at every start, which is not worth an event.
         return Accepted(config=config)
     everywhere = _with_instances(config, resource, changed, by_hand=not update.because)
-    if config.level >= TASK_LEVEL and update.because and update.private.keys() == {RUNS}:
+    if update.because and update.private.keys() == {RUNS}:
         return Accepted(config=with_resources(config, everywhere))  # The events of LastRun already show each run.
     reconfigured = replace(changed, persistent_state=resource.persistent_state) != resource and not update.because
-    if reconfigured and config.level >= 1:
+    if reconfigured:
         # Earlier failures happened with other property values.
         groups = [config.groups[resource.group], *config.instances_of(resource.group)]
         config = with_groups(config, [without_failures(each) for each in groups if without_failures(each) != each])
@@ -255,7 +255,7 @@ def _with_enabled_state(before: Config, after: Config, changed: Resource) -> Con
 def _with_instances(config: Config, resource: Resource, changed: Resource, *, by_hand: bool) -> list[Resource]:
     """Return the changed resource, and those of its instances in which a value that is not inherited changes."""
     state_changed = changed.persistent_state != resource.persistent_state
-    reconfigured = by_hand and changed.private != resource.private and config.level >= 2
+    reconfigured = by_hand and changed.private != resource.private
     instances = resource_instances(config, resource) if state_changed or reconfigured else []
     if state_changed:
         instances = [replace(instance, persistent_state=changed.persistent_state) for instance in instances]
@@ -342,7 +342,7 @@ def offline_resource(config: Config, update: OfflineResource) -> Result:
     if isinstance(resource, Report):
         return resource
     all_ = list(config.resources_of(resource.group))
-    unused = (each.id for each in all_ if not each.persistent_state or (config.level >= 2 and is_idle(each)))
+    unused = (each.id for each in all_ if not each.persistent_state or is_idle(each))
     lost = blocked_by({resource.id, *unused}, all_) | {resource.id}
     own = [config.resources[each] for each in dependents_closure(graph_of(all_), (resource.id,)) if each in lost]
     unwanted = [*own, *(instance for each in own for instance in resource_instances(config, each))]

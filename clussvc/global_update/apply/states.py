@@ -47,7 +47,7 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
     config = _with_starts(config, update)
     changed: dict[str, Resource] = {}
     records = [record for failure in update.failures for record in _failure_record(config, failure, node.name)]
-    for failure in update.failures if config.level >= 2 else ():
+    for failure in update.failures:
         if (known := changed.get(failure.resource) or config.resources.get(failure.resource)) is not None:
             changed[known.id] = _with_failure(known, failure, node.id, at_ms)
     for line in update.lines:
@@ -56,7 +56,7 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
             continue
         if (known.state, known.detail) == (line.state, line.detail):
             continue
-        updated = with_state(config, known, line.state, line.detail, at_ms)
+        updated = with_state(known, line.state, line.detail, at_ms)
         changed[updated.id] = updated
         if known.state is not updated.state:
             records += _resource_records(updated, node.name)
@@ -190,7 +190,7 @@ def _latecomers(before: list[Resource], at_ms: int) -> str:
 
 
 def _members(config: Config, groups: list[GroupId]) -> dict[GroupId, list[Resource]]:
-    return {group: without_spares(config, map(_as_observed, config.resources_of(group))) for group in groups}
+    return {group: without_spares(map(_as_observed, config.resources_of(group))) for group in groups}
 
 
 def _as_observed(resource: Resource) -> Resource:

@@ -18,7 +18,6 @@ from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
-from clussvc.model.resources.starts import STARTS_LEVEL
 
 
 def report_suspensions(config: Config, update: ReportSuspensions) -> Result:
@@ -101,6 +100,6 @@ def end_waits(config: Config, update: EndWaits) -> Result:
 def without_waits(config: Config, node: NodeId) -> Config:
     """Let the groups fail over that wait for a node which is known to be gone."""
     waiting = [group for group in config.groups.values() if group.awaits_owner and group.owner == node]
-    if not waiting or config.level < STARTS_LEVEL:
+    if not waiting:
         return config
     return with_groups(config, [replace(group, awaits_owner=False, measured_wait_ms=0) for group in waiting])

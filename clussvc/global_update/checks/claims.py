@@ -1,8 +1,8 @@
 """Conflict checks for addresses, disks, names and ports, which only one resource in the cluster may use.
 
 Types declare which properties name such an item (:class:`clussvc.model.resources.resource_type.ExclusiveClaim`).
-``apply`` refuses a value that would create a second user, and names both. Conflicts that already existed at functional
-level 0 are tolerated.
+``apply`` refuses a value that would create a second user, and names both. Conflicts that are already stored are
+tolerated.
 
 A port conflict depends on addresses and owners that are set later, so ports are checked when resources are brought
 online.
@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from clussvc.compat.level0_addresses import check_addresses
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message
@@ -35,8 +34,6 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
     """Return the refusal if an item that the resource newly claims is in use. ``before`` is the resource before the
     change.
     """
-    if not config.types:
-        return check_addresses(config, resource)
     had = _claimed_by(config, before) if before is not None else {}
     mine = {item: everywhere for item, everywhere in _claimed_by(config, resource).items() if item not in had}
     if not mine:
@@ -47,7 +44,7 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
             continue
         theirs = _claimed_by(config, other)
         for item in sorted(theirs.keys() & mine.keys()):
-            if config.level >= 2 and _are_on_different_disks(config, resource, other, item[1]):
+            if _are_on_different_disks(config, resource, other, item[1]):
                 continue
             owner = f"resource {other.name!r}, which is of type {other.type}"
             return claimed_twice(resource.name, *item, owner, shared=mine[item] or theirs[item])

@@ -30,7 +30,7 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
         for wanted in info.required_dependencies:
             if not any(provider is not None and stands_for(provider, wanted) for provider in providers):
                 return missing_dependency(resource.name, info.name, wanted)
-        problems = check_private(config, info, resource.private)
+        problems = check_private(info, resource.private)
         if info.leads and not problems:
             problems = _primary_problems(config, resource, str(resource.private.get(info.leads, "")))
         if problems:

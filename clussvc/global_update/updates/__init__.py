@@ -290,7 +290,7 @@ class Proposal:
     """The proposer's wall-clock time in milliseconds since 1970, for the event history."""
     update: Update
     author: Author = NOBODY
-    """The administrator who requested the update, from functional level 1 on."""
+    """The administrator who requested the update."""
 
 
 def flattened(update: Update) -> Iterator[Update]:

@@ -29,7 +29,7 @@ class CreateCluster:
     quorum: Quorum | None = None
     """None means a majority node set."""
     level: int = 0
-    """The initial functional level; see :mod:`clussvc.model.levels`."""
+    """The initial functional level; see :mod:`clussvc.model.levels`. The default is only for stored entries."""
     types: tuple[TypeDeclaration, ...] = ()
     """The built-in resource types of the creating node's release."""
     cluster_address: str = ""
@@ -45,7 +45,7 @@ class SetLevel:
 
     level: int
     types: tuple[TypeDeclaration, ...] = ()
-    """The built-in resource types of the proposer's release, for a cluster that has none registered."""
+    """The built-in resource types of the proposer's release, with the defaults that the new level allows."""
 
 
 @tagged("SetClusterProperties")

@@ -142,7 +142,7 @@ def _step(
 ) -> RestartStep:
     node = config.node_name(instance.owned)
     members = list(config.resources_of(instance.id))
-    wanted = [each for each in without_spares(config, members) if each.persistent_state]
+    wanted = [each for each in without_spares(members) if each.persistent_state]
     checks = [each for each in wanted if _is_independent_check(config, each)]
     others = [each for each in wanted if each not in checks]
     failed_ms, failure = _last_failure(instance, others)
@@ -166,7 +166,7 @@ def _step(
         move_first=_group_names(config, local),
         online=not late and not stopping,
         in_sync=any(keeps_up(config, user, instance.owned) for user in users),
-        connected=not any(_is_disconnected(config, user, node) for user in users),
+        connected=not any(_is_disconnected(user, node) for user in users),
         together=tuple(_joint_restart(config, each) for each in members if outdated_settings(each)),
         last_host_of=tuple(farm.resource.name for farm in in_front if _is_last_host(farm, node)),
         failed_ms=failed_ms,
@@ -305,9 +305,9 @@ def _is_last_host(farm: Farm, node: str) -> bool:
     return any(farm.serving(rule) == [node] for rule in (None, *farm.rules))
 
 
-def _is_disconnected(config: Config, primary: Resource, node: str) -> bool:
+def _is_disconnected(primary: Resource, node: str) -> bool:
     statuses = [replica.words for replica in primary.standings if replica.node == node]
-    return any(is_disconnected(status) or has_not_caught_up(status, config.level) for status in statuses)
+    return any(is_disconnected(status) or has_not_caught_up(status) for status in statuses)
 
 
 def _is_wanted(config: Config, instance: Group) -> bool:

@@ -91,7 +91,7 @@ def group_summary(config: Config, group: Group) -> GroupSummary:
 
 def single_group_summary(config: Config, group: Group, resources: Iterable[Resource]) -> GroupSummary:
     """Return the status of a non-parallel group with the given resources."""
-    members = tuple(without_spares(config, resources))
+    members = tuple(without_spares(resources))
     return GroupSummary(
         state=group_state(members),
         node=config.node_name(group.owned),
@@ -106,7 +106,7 @@ def parallel_group_summary(config: Config, group: Group) -> GroupSummary:
     """Return the combined status of a group that runs in instances."""
     instances = config.instances_of(group.id)
     placed = (one for one in instances if one.owned is not None and not is_blocked(config, one))
-    members = tuple(each for one in placed for each in without_spares(config, config.resources_of(one.id)))
+    members = tuple(each for one in placed for each in without_spares(config.resources_of(one.id)))
     return GroupSummary(
         state=group_state(members),
         node=PARALLEL,

@@ -1,4 +1,4 @@
-"""Interruptions: the recent pauses, lease losses and crashes of a node (flapping), from functional level 4 on.
+"""Interruptions: the recent pauses, lease losses and crashes of a node (flapping).
 
 Each node reports its own, and the configuration keeps the newest. A *series* of them makes the node unstable: status
 reports that, and placement prefers other nodes (docs/decisions/membership.md).

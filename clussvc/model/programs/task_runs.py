@@ -1,6 +1,6 @@
 """The record of a Scheduled Task's runs, which its owner keeps in the resource's private properties.
 
-Below functional level 4 only ``LastRun`` is stored, from which a record of one run is derived.
+If only ``LastRun`` is stored, a record of one run is derived.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ NOT_READY: Final = "server-not-ready"
 """The key and code of the warning of an online program whose readiness check fails."""
 FAILED_ATTEMPT: Final = "(failed attempt)"
 """The code of a note that the last attempt of a check has failed, which does not fail the check yet. A rollout waits
-for the next attempts, and nothing else shows it. It is raised from FAILED_ATTEMPT_LEVEL on.
+for the next attempts, and nothing else shows it.
 """
 FAILED_ATTEMPT_LEVEL: Final = 3
 RELOAD_DUE: Final = "(reload due)"

@@ -50,7 +50,7 @@ _POLICY: Final = re.compile(r" \((?:\d+ of \d+ restarts used|its RestartAction i
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeFailure:
-    """The latest failure of a resource on one node. Stored from functional level 2 on."""
+    """The latest failure of a resource on one node."""
 
     node: NodeId
     detail: str

@@ -12,6 +12,8 @@ PROMOTION_SCORE_MAX: Final = 2**63 - 1
 STATUS_TEXT_MAX: Final = 400
 REPEATABLE_BACKUP_OPTIONS: Final = ("exclude", "annotation", "db-include", "db-exclude", "repo1-storage-tag")
 """The options of pgBackRest that may have several values."""
+NOT_CAUGHT_UP: Final = "has not caught up with the current primary"
+"""The status that ``apply`` stores for each replica when a term begins."""
 NOT_STREAMING: Final = "is not streaming from the primary"
 """How the status text of a disconnected replica begins."""
 
@@ -71,7 +73,7 @@ class WalPosition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WalHistory:
-    """The recorded WAL position and timelines of a replicated database. It needs functional level 2."""
+    """The recorded WAL position and timelines of a replicated database."""
 
     position: WalPosition | None = None
     """The position that every in-sync node has reached. A replica is promoted only if its WAL contains this
@@ -92,9 +94,7 @@ class WalHistory:
     nodes is sure to have ``position``.
     """
     forced: bool = False
-    """An administrator has chosen the node in the set, which has not been promoted yet. Below functional level 3, this
-    is recorded only for a mirrored disk.
-    """
+    """An administrator has chosen the node in the set, which has not been promoted yet."""
 
 
 def describe_position(position: Mapping[str, int]) -> str:

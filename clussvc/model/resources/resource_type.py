@@ -21,7 +21,7 @@ from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.traits import ADDRESS_KIND, TRAITS_LEVEL, Capability, State, Syntax, Unit
+from clussvc.model.resources.traits import ADDRESS_KIND, Capability, State, Syntax, Unit
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
 from clussvc.model.user_input import units
 from clussvc.model.user_input.foreign_keys import hint_for
@@ -31,7 +31,7 @@ PropertyKind = Literal["D", "S", "M"]
 
 DWORD_MAX: Final = 2**32 - 1
 RESET_CONNECTIONS: Final = "ResetConnections"
-"""A property of the address types that needs functional level 2."""
+"""A property of the address types."""
 
 DEFAULTS_LEVEL: Final = 5
 """From this level on, a new property may have a default. It is registered once the cluster has the property's level."""
@@ -207,29 +207,23 @@ def _defaults_from(cls: type[Any], first: str) -> dict[str, Any]:
 
 PROPERTY_TRAITS: Final = _defaults_from(PropertyInfo, "label")
 TYPE_TRAITS: Final = _defaults_from(TypeDeclaration, "api_version")
-"""The fields that need TRAITS_LEVEL, with their defaults. They are not encoded while they have those."""
+"""The traits, with their defaults. They are not encoded while they have those."""
 
 
 def without_traits(info: TypeDeclaration) -> TypeDeclaration:
-    """Return the part of a declaration that can be stored below TRAITS_LEVEL."""
+    """Return the declaration with the default of every trait."""
     return replace(info, private=tuple(replace(known, **PROPERTY_TRAITS) for known in info.private), **TYPE_TRAITS)
 
 
 def has_traits(info: TypeDeclaration) -> bool:
-    """Return whether storing the declaration needs TRAITS_LEVEL."""
+    """Return whether the declaration states any trait."""
     return bool(info.api_version) or info != without_traits(info)
 
 
 def for_level(info: TypeDeclaration, level: int) -> TypeDeclaration:
-    """Return what to register at that functional level. A package that states an API version cannot do without its
-    traits, so its registration is refused below TRAITS_LEVEL.
+    """Return what to register at that functional level: the declaration without the defaults of later properties,
+    which an older node would pass to a type that does not know them.
     """
-    info = _without_later_defaults(info, level)
-    return info if level >= TRAITS_LEVEL or (info.package and info.api_version) else without_traits(info)
-
-
-def _without_later_defaults(info: TypeDeclaration, level: int) -> TypeDeclaration:
-    """Withhold the defaults of later properties, which an older node would pass to a type that does not know them."""
     first = max(level + 1, DEFAULTS_LEVEL)
     private = tuple(replace(known, default=None) if known.level >= first else known for known in info.private)
     return replace(info, private=private)
@@ -239,7 +233,7 @@ def adds_traits(old: TypeDeclaration, new: TypeDeclaration) -> bool:
     """Return whether ``old`` is what was stored of ``new`` at a lower functional level. They have the same version."""
     if old == new:
         return False
-    earlier = (_without_later_defaults(new, level) for level in range(DEFAULTS_LEVEL - 1, LEVEL_MAX + 1))
+    earlier = (for_level(new, level) for level in range(DEFAULTS_LEVEL - 1, LEVEL_MAX + 1))
     return any(old in (stored, without_traits(stored)) for stored in earlier)
 
 

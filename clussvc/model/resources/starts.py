@@ -1,4 +1,4 @@
-"""What is measured when a resource starts, from functional level 4 on."""
+"""What is measured when a resource starts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the configuration records about planned stops, from functional level 3 on."""
+"""What the configuration records about planned stops."""
 
 from __future__ import annotations
 

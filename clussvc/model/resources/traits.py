@@ -1,6 +1,6 @@
 """The vocabulary of traits: what a declaration tells the core about a type and its properties.
 
-The values are stored in the Raft log from functional level 3 on. docs/plugins/declarations.md explains them to authors.
+The values are stored in the Raft log. docs/plugins/declarations.md explains them to authors.
 """
 
 from __future__ import annotations

@@ -59,8 +59,7 @@ _SENTENCES: Final = tuple(
         ("; it must ", rf"(?<=[:;] ){_NAME} is (?P<new>{_QUOTED}|\(.{{0,999}}?\)); it must "),
     )
 )
-"""Our own sentences that quote a property value. Earlier releases wrote them to logs, and ``apply`` must word its
-refusals as they did because refusals are part of the replicated configuration. Each pattern follows a text that all its
+"""Our own sentences that quote a property value. Stored logs contain them. Each pattern follows a text that all its
 matches contain.
 """
 _NEVER_ESCAPED: Final = re.compile(r"[A-Za-z0-9_.-]+")
@@ -236,11 +235,6 @@ def texts_of_any_value(text: str) -> Iterator[str]:
     yield from embedded_secrets(text)
     if "\n" in text:
         yield from _texts_of_file_item(text)
-
-
-def values_in_items(name: str, value: PropertyValue) -> Iterable[str]:
-    """Return the texts in a program's secret variables or files. Only a running monitor of 0.4.0 imports this."""
-    return texts_of_property(name, value, is_secret=True) if name in (SECRET_ENVIRONMENT, SECRET_FILES) else ()
 
 
 def texts_of_secret(value: PropertyValue, *, is_assigned: bool = False) -> Iterator[str]:

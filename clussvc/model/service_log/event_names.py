@@ -46,6 +46,7 @@ HISTORY: Final = {
     "copies.forced": "A replica was promoted although it may lack commits.",
     "copies.in-step": "The set of replicas that are in sync changed.",
     "fence.created fence.deleted": "A fence device was created or deleted.",
+    "fence.order-unconfirmed": "An upgrade found fence devices with the same Order that may have been fallbacks.",
     "fence.requested": "A fence device is about to switch a node off.",
     "fence.switched-off fence.switched-on fence.switch-failed": (
         "A fence device switched a node off or on, or failed to."

@@ -166,8 +166,8 @@ _UNIT_WORDS: Final = {
 
 
 def declared(known: Mapping[str, Any]) -> Quantity:
-    """Return the quantity of a private property in ``ResourceType.types``. Nodes up to 0.3.0 give no unit."""
-    return Quantity(known["unit"] if "unit" in known else guessed(known["name"], known["kind"], known["doc"]))
+    """Return the quantity of a private property in ``ResourceType.types``."""
+    return Quantity(known["unit"])
 
 
 def guessed(name: str, kind: str, doc: str) -> str:

@@ -23,7 +23,7 @@ def has_modes(config: Config, primary: Resource) -> bool:
 
 def node_options(config: Config, primary: Resource, node: NodeId) -> NodeOptions:
     """Return the options of a node for the database of this primary resource."""
-    if config.level < 2 or not has_modes(config, primary):
+    if not has_modes(config, primary):
         return NodeOptions()
     replica = next(iter(replicas_of(config, primary)), None)
     return NodeOptions.of(replica.private if replica else {}, config.node_name(node))

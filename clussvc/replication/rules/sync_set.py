@@ -88,7 +88,7 @@ def last_primary(config: Config, primary: Resource) -> tuple[NodeId | None, Prim
     """Return the last node on which a Leadership resource with a synchronous set accepted commits, and its record."""
     name = primary_attribute(primary.id)
     last_node, last = None, None
-    for node in config.nodes.values() if config.level >= 3 else ():
+    for node in config.nodes.values():
         record = decode_record(node.attributes[name], PrimaryRecord) if name in node.attributes else None
         if record is not None and (last is None or record.term > last.term):
             last_node, last = node.id, record

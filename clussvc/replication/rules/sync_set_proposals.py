@@ -53,7 +53,7 @@ class SyncSetProposals:
             if reporter is None:
                 continue
             update = ReportReplicaStatus(resource=resource, node=self._node, standings=report.standings)
-            if config.level >= 2 and report.position is not None and self._is_wanted(config, reporter, report.position):
+            if report.position is not None and self._is_wanted(config, reporter, report.position):
                 found.append(replace(update, position=report.position, term=report.term))
             elif not set(report.standings) <= set((primary_resource_of(config, reporter) or reporter).standings):
                 found.append(update)
@@ -94,8 +94,7 @@ class SyncSetProposals:
             named = filter(None, map(config.node_named, report.nodes or ()))
             nodes = None if report.nodes is None else tuple(node.id for node in named)
             update = SetSyncSet(resource=resource, node=self._node, epoch=report.epoch, term=report.term, nodes=nodes)
-            if config.level >= 2:
-                update = replace(update, timeline=report.timeline, read_quorum=report.read_quorum)
+            update = replace(update, timeline=report.timeline, read_quorum=report.read_quorum)
             found.append((resource, update, pending.request))
         return found
 
@@ -117,7 +116,7 @@ class SyncSetProposals:
             nodes=tuple(config.node_name(node) for node in known.in_step) if known is not None else (),
             term=known.term if known is not None else 0,
             down=_down(config, known) if known is not None else (),
-            history=(known.history or WalHistory()) if known is not None and config.level >= 2 else None,
+            history=(known.history or WalHistory()) if known is not None else None,
         )
         return [CommandMonitor(monitor=pending.monitor, command=answer)]
 

@@ -18,7 +18,7 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import claimed, complete_private, stands_for
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.states import ResourceState
-from clussvc.model.suggestions import advice, command
+from clussvc.model.suggestions import advice
 
 if TYPE_CHECKING:
     from clussvc.model.config import Config, Node, Resource
@@ -43,9 +43,9 @@ class ClusterView:
     """The cluster around a resource. A resource of a parallel group appears once, and not once for each instance."""
 
     def __init__(self, config: Config) -> None:
-        from clussvc.resource_manager.known_types import find_type, known_types
+        from clussvc.resource_manager.known_types import find_type
 
-        self._config, self._types = config, known_types(config)
+        self._config, self._types = config, config.types
         self._find_type = partial(find_type, config)
         self._substitutes: dict[str, set[str]] = {}
 
@@ -225,7 +225,7 @@ class ResourceView:
 
     def restart_advice(self, intro: str = "") -> str:
         """Return these words, followed by the command that restarts it."""
-        return restart_advice(intro, self._config, self._resource)
+        return restart_advice(intro, self._resource)
 
     def _forms(self) -> tuple[Resource, ...]:
         from clussvc.global_update.instances import resource_instances
@@ -273,12 +273,9 @@ class Change:
         return not {*map(str.casefold, names)}.isdisjoint(map(str.casefold, self.names))
 
 
-def restart_advice(intro: str, config: Config, resource: Resource) -> str:
-    """Return the intro with the command that restarts a resource, or what does so below functional level 2."""
-    if config.level >= 2:
-        return advice(intro, "resource restart", resource=resource.name)
-    group = config.groups[resource.group].name
-    return f"{intro} {command('group', 'stop', group, '--wait')}; {command('group', 'start', group)}".lstrip()
+def restart_advice(intro: str, resource: Resource) -> str:
+    """Return the intro with the command that restarts a resource."""
+    return advice(intro, "resource restart", resource=resource.name)
 
 
 def _node_view(node: Node) -> NodeView:

@@ -63,7 +63,7 @@ def check_stored(
         if inputs in passed:
             continue
         info = find_type(config, resource.type)
-        if info is None or check_private(config, info, resource.private):
+        if info is None or check_private(info, resource.private):
             continue
         check = check_on(config, resource, node)
         try:

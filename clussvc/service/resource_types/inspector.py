@@ -26,7 +26,6 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
-from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.security.redaction import Redactor
 from clussvc.resource_manager.hooks.calls import Answer, HookCall, NoAnswer, visible_part
 from clussvc.resource_manager.known_types import type_of
@@ -90,8 +89,7 @@ class TypeInspector:
         """
         registered = []
         if config is not None:
-            registered = [known.declaration for known in config.types.values()]
-            registered = [info for info in registered if info.api_version or config.level < TRAITS_LEVEL]
+            registered = [known.declaration for known in config.types.values() if known.declaration.api_version]
             # An upgrade with pip may replace the files before a type is needed.
             TypeCatalogue().preload({resource.type for resource in config.resources.values()})
         built_in = built_in_declarations(registered)

@@ -3,9 +3,6 @@
 When the node becomes a member, a background thread lists the installed types. It registers newer declarations of
 built-in types, and reports the cluster's types that are missing here, so that no group is placed on a node that cannot
 run it. It runs again whenever the cluster's types or the installed packages change.
-
-Registration erases the evidence that the cluster comes directly from release 0.2.0, so the fence devices of that
-release are migrated first.
 """
 
 from __future__ import annotations
@@ -14,19 +11,16 @@ import math
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 from typing import Final
 
 import structlog
 
-from clussvc.compat.fence_fallbacks import keep_fallbacks
-from clussvc.global_update.updates import Batch, RegisterType, ReportMissingTypes, Update
-from clussvc.model.config import Config, FenceDevice
+from clussvc.global_update.updates import RegisterType, ReportMissingTypes, Update
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, adds_traits, for_level
-from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.type_versions import version_conflict
@@ -59,7 +53,6 @@ class TypeRegistrar:
         self._config = config
         self._execute = execute
         self._seen: tuple[Mapping[str, object] | None, int, int] = (None, 0, 0)
-        self._first_devices: Mapping[FenceDeviceId, FenceDevice] | None = None
         self._wake = threading.Event()
         self._stamp: Stamp = ()
         self._recheck_s = math.inf
@@ -77,13 +70,11 @@ class TypeRegistrar:
 
     def update_config(self, config: Config) -> None:
         """Schedule a run if the types, the level or this node's incarnation have changed. Does not block."""
-        if self._first_devices is None:
-            self._first_devices = config.fence_devices
         own = config.nodes.get(self._node)
         incarnation = own.incarnation if own is not None and own.up else 0
         # The mappings of a configuration are never changed in place.
         has_changed = self._seen[0] is not config.types or self._seen[1:] != (incarnation, config.level)
-        if config.types and incarnation and has_changed:
+        if incarnation and has_changed:
             self._seen = config.types, incarnation, config.level
             self._wake.set()
 
@@ -121,13 +112,10 @@ class TypeRegistrar:
             log.warning("type.broken", type=name, because=fault.reason)
         level = self._config().level
         installed = tuple(for_level(info, level) for info in installed)
-        if not broken and not self._migrate_fence_devices(installed):
-            return False
         config = self._config()
         for info in installed:
             known = config.types.get(info.name.casefold())
-            is_new = _is_update(known.declaration, info, level) if known else not info.package
-            # Below TRAITS_LEVEL, ``apply`` would accept it.
+            is_new = _is_update(known.declaration, info) if known else not info.package
             is_new = is_new and version_conflict(config, info) is None
             refusal = self._execute(RegisterType(declaration=info)) if is_new else None
             if refusal is not None and refusal.code != "type-refused":
@@ -138,32 +126,13 @@ class TypeRegistrar:
         report = _report(config, self._node, installed, broken)
         if report.faults:  # They also depend on the resources, whose changes do not wake this thread.
             self._recheck_s = time.monotonic() + RECHECK_S
-        if level < TRAITS_LEVEL:
-            report = replace(report, faults={})
         own = config.nodes[self._node]
         return (report.types, report.faults) == (own.lacking, own.type_faults) or self._execute(report) is None
 
-    def _migrate_fence_devices(self, installed: tuple[TypeDeclaration, ...]) -> bool:
-        """Keep the fallback devices of release 0.2.0 as fallbacks. Returns False if that must be retried."""
-        if keep_fallbacks(self._config(), installed) is None:
-            return True
-        # An empty entry brings this node's configuration up to date.
-        if self._execute(Batch(updates=())) is not None:
-            return False
-        config = self._config()
-        update = keep_fallbacks(config, installed)
-        # Devices that changed since this service started may have been configured through it, with the new meaning.
-        if update is None or config.fence_devices != self._first_devices:
-            return True
-        refusal = self._execute(update)
-        if refusal is None:
-            log.warning("fence.renumbered", because="devices with the same Order were fallbacks in release 0.2.0")
-        return refusal is None or refusal.code not in ("no-quorum", "outcome-unknown")
 
-
-def _is_update(registered: TypeDeclaration, info: TypeDeclaration, level: int) -> bool:
+def _is_update(registered: TypeDeclaration, info: TypeDeclaration) -> bool:
     is_newer = registered.version < info.version or adds_traits(registered, info)
-    return is_newer and registered.package == info.package and (level >= TRAITS_LEVEL or not info.api_version)
+    return is_newer and registered.package == info.package
 
 
 def _report(

@@ -12,7 +12,6 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportSecondCopies, Update
 from clussvc.groups import probing
 from clussvc.model.config import Config, Resource
@@ -79,7 +78,7 @@ class CopyDetector:
                 log.error("resource.second-copy", resource=resource.name, because=activity.text)
         self._copies = copies
         report = ReportSecondCopies(node=self._node, resources=copies)
-        if copies != own.second_copies and allowed_at_level(after, report):
+        if copies != own.second_copies:
             self._execute(report)
 
     def _runs_elsewhere(self, config: Config, resource: Resource) -> bool:

@@ -123,19 +123,18 @@ def test_only_the_opening_of_a_witness_is_flushed(path):
     ids=lambda each: getattr(each, "__name__", ""),
 )
 def test_every_field_has_a_column(cls: type[Any], table: Table, elsewhere: set[str]) -> None:
-    """Fields added after release 0.1.0 are stored in ``later_fields`` and need neither a column nor a migration."""
+    """Later fields are stored in ``later_fields`` and need neither a column nor a migration."""
     later = set(LATER_FIELDS.get(cls.__name__, ()))
     assert {each.name for each in fields(cls)} - set(table.c.keys()) == elsewhere | later
 
 
 def test_later_fields_are_stored_in_their_own_table(path: Path) -> None:
-    """An older release can open the database as long as that table is empty."""
     with opened(path) as store:
         store.save(1, numbered(1), [])
-        store.save(2, replace(numbered(1), level=1), [])
-        store.save(3, replace(numbered(1), level=1, description="new"), [])
+        store.save(2, replace(numbered(1), level=4), [])
+        store.save(3, replace(numbered(1), level=4, description="new"), [])
     with opened(path) as store:
-        assert store.load() == (3, replace(numbered(1), level=1, description="new"))
+        assert store.load() == (3, replace(numbered(1), level=4, description="new"))
         store.save(4, numbered(1), [])
     with closing(sqlite3.connect(path)) as plain:
         assert plain.execute("SELECT * FROM later_fields").fetchall() == []

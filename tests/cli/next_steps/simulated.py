@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.core.events import CommandArrived
-from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.updates import SetResourceWarning
 from clussvc.model.records import EVERYTHING, NOBODY, HistoryEntry
 from tests.cli.fake_access import FakeAccess
@@ -81,7 +80,7 @@ class SimulatedAccess(FakeAccess):
         self.here = asked
 
     def _execute(self, update, request, author):
-        return self._propose(update, request, author_at_level(self.config(), author))
+        return self._propose(update, request, author)
 
     def _propose(self, update, request=None, author=NOBODY):
         sent = request or self.world.new_request()

@@ -6,7 +6,6 @@ Run as a program with a release on PYTHONPATH, it prints the layout of that rele
 
 from __future__ import annotations
 
-import operator
 import typing
 
 import msgspec.inspect as kinds
@@ -44,10 +43,7 @@ def _lines(path, kind):
 
 def log_lines(tag_of, level):
     """The updates, the configuration, and the common properties that ``apply`` accepts at that level."""
-    try:
-        from clussvc.global_update.updates import Batch, Update
-    except ImportError:  # Releases 0.1.0 and 0.2.0.
-        from clussvc.global_update.update import Batch, Update
+    from clussvc.global_update.updates import Batch, Update
     from clussvc.model import properties
     from clussvc.model.config import Config
 
@@ -55,18 +51,15 @@ def log_lines(tag_of, level):
     for cls in typing.get_args(Update):
         if cls is not Batch:
             found.update(lines_of(tag_of(cls), cls))
-    is_fixed = getattr(properties, "_is_fixed", lambda each, _: each.read_only)
     for kind, known in properties.PROPERTIES.items():
         for each in known:
-            if getattr(each, "level", 0) <= level and not is_fixed(each, level):
+            if each.level <= level and not each.read_only:
                 accepted = f"{each.kind} {each.minimum}..{each.maximum} {[*each.also, *each.choices]}"
                 found.add(f"property {kind} {each.name}: {accepted}")
     return found
 
 
 if __name__ == "__main__":
-    try:
-        from clussvc.model.tags import tag_of
-    except ImportError:  # Releases 0.1.0 and 0.2.0 use the class name as the tag.
-        tag_of = operator.attrgetter("__name__")
+    from clussvc.model.tags import tag_of
+
     print("\n".join(sorted(log_lines(tag_of, level=99))))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import typing
 from pathlib import Path
 
@@ -10,17 +9,15 @@ import pytest
 
 from clussvc.global_update import format_versions
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
+from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
-from clussvc.model.resources.resource_type import PROPERTY_TRAITS, TYPE_TRAITS
-from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.tags import tag_of
 from clussvc.monitor.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from tests.unit.formats.layout import lines_of, log_lines
 
 HERE = Path(__file__).parent
-RELEASED_LEVELS = (0, 1, 2, 3, 4)
+RELEASED_LEVELS = (4,)
 RELEASED_PROTOCOLS = ("1",)
 PLACES = {
     "Config": Config,
@@ -30,47 +27,32 @@ PLACES = {
     "Config.fence_devices.<value>": FenceDevice,
     "Config.networks.<value>": Network,
 }
-TRAIT = re.compile(
-    r"(Config\.types\.<value>\.declaration|RegisterType\.declaration|(FoundCluster|SetLevel)\.types\.<item>)\."
-    rf"({'|'.join(TYPE_TRAITS)}|private\.<item>\.({'|'.join(PROPERTY_TRAITS)}))\b"
-)
-"""The lines of traits. tests/unit/resources/test_traits.py shows that they are not written below level 3."""
 
 
 def is_declared_newer(line, level):
     """Whether format_versions.py keeps this out of what is written at that level."""
-    path, _, kind = line.partition(": ")
+    path = line.partition(": ")[0]
     tag, field, *_ = *path.split("."), ""
-    if tag.startswith("property resourcetype "):
-        return format_versions._NEW_UPDATES["SetTypeProperties"] > FORMAT_OF_LEVEL[level]
     if tag == "Config":
         later = (
             f"{at}.{name}." for at, cls in PLACES.items() for name in format_versions.LATER_FIELDS.get(tag_of(cls), ())
         )
         return f"{path}.".startswith(tuple(later))
-    words = {
-        (of, name, f"= {getattr(word, 'value', word)}"): form
-        for (of, name, word), form in format_versions._NEW_VALUES.items()
-    }
-    needed = (
-        format_versions._NEW_UPDATES.get(tag, 0),
-        format_versions.NEW_FIELDS.get((tag, field), 0),
-        words.get((tag, field, kind), 0),
-    )
+    needed = (format_versions.NEW_UPDATES.get(tag, 0), format_versions.NEW_FIELDS.get(tag, {}).get(field, 0))
     return max(needed) > FORMAT_OF_LEVEL[level]
 
 
 @pytest.mark.parametrize("level", RELEASED_LEVELS)
 def test_a_released_level_accepts_what_its_release_did(level):
     pinned = set((HERE / f"level-{level}.txt").read_text().splitlines())
-    today = {line for line in log_lines(tag_of, level) if level >= TRAITS_LEVEL or not TRAIT.match(line)}
+    today = log_lines(tag_of, level)
     # A field that a later release already has is no longer excused by being in LATER_FIELDS: that release writes it.
     released_fields = {line.partition(": ")[0] for line in pinned}
 
     assert sorted(pinned - today) == [], "A released tag, field, value or property cannot be renamed or removed."
     new = [
         line
-        for line in map(_with_origin, sorted(today - pinned))
+        for line in sorted(today - pinned)
         if not is_declared_newer(line, level) or (line.startswith("Config") and _is_inside(line, released_fields))
     ]
     assert new == [], f"Nodes at level {level} would ignore or refuse this, and diverge. {how_to_add()}"
@@ -89,15 +71,9 @@ def how_to_add():
     version = FORMAT_OF_LEVEL[level - 1] + 1
     opening = f"Open level {level} first: see 'Add a functional level' in CONTRIBUTING.md. " * (level > LEVEL_MAX)
     return (
-        f"{opening}Give a property level={level}, and list an update, a field or a value with format {version} in"
+        f"{opening}Give a property level={level}, and list an update or a field with format {version} in"
         " clussvc/global_update/format_versions.py."
     )
-
-
-def _with_origin(line):
-    """A stored move cause is as new as the same cause in MoveGroup."""
-    path, _, kind = line.partition(": ")
-    return f"MoveGroup.cause: {kind}" if path.endswith((".move.cause", ".released_cause")) else line
 
 
 def _is_inside(line, released_fields):
@@ -109,7 +85,7 @@ def _is_inside(line, released_fields):
 
 
 def test_every_level_but_the_newest_is_pinned():
-    assert set(range(LEVEL_MAX)) <= set(RELEASED_LEVELS)
+    assert set(range(LEVEL_MIN, LEVEL_MAX)) <= set(RELEASED_LEVELS)
 
 
 def test_the_protocol_version_changes_with_what_is_handed_over(rewrite):

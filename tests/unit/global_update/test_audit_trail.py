@@ -1,14 +1,11 @@
-"""Audit trail: the author, reason and changed values in events from functional level 1 on, and their encoding."""
+"""Audit trail: the author, reason and changed values in events, and their encoding."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
-
 from clussvc import codec
 from clussvc.global_update.apply.entry import Applied, apply
-from clussvc.global_update.format_versions import author_at_level, format_of, format_of_proposal
 from clussvc.global_update.updates import (
     Batch,
     CreateGroup,
@@ -35,16 +32,12 @@ SHOP = TypeDeclaration(
 )
 
 
-def cluster(level: int = 1) -> Config:
+def cluster() -> Config:
     """Return a cluster with a group and a resource that has a secret."""
-    world = World().do(replace(CREATE_CLUSTER, level=level, types=(SHOP,) if level else ()))
+    world = World().do(replace(CREATE_CLUSTER, types=(SHOP,)))
     world.do(CreateGroup(group=SQL, name="SQL"))
-    if level:
-        world.do(
-            CreateResource(
-                resource=APP, name="APP", type="Shop", group=SQL, private={"Path": "/a", "Password": "hunter1"}
-            )
-        )
+    private = {"Path": "/a", "Password": "hunter1"}
+    world.do(CreateResource(resource=APP, name="APP", type="Shop", group=SQL, private=private))
     assert world.config is not None
     return world.config
 
@@ -117,30 +110,11 @@ def test_atomic_batch_is_applied_only_if_nothing_is_refused() -> None:
     assert refused.records == ()
     assert refused.config.groups is config.groups
 
-    # A plain batch keeps the accepted updates, as in release 0.1.0.
+    # A plain batch keeps the accepted updates.
     assert asked(config, Batch(updates=(good, bad))).config.groups[SQL].name == "DB"
 
 
-@pytest.mark.parametrize("author", [NOBODY, ALICE])
-def test_level_0_has_no_audit_details(author: Author) -> None:
-    """No author is written, and events have no details that release 0.1.0 lacks."""
-    config = cluster(level=0)
-    assert author_at_level(config, author) == NOBODY
-    assert author_at_level(cluster(), author) == author
+def test_the_author_is_encoded() -> None:
+    authored = proposal(Rename(kind="group", id=SQL, name="DB"))
 
-    (record,) = asked(config, Rename(kind="group", id=SQL, name="DB"), author).records
-    assert record.message == "The group SQL was renamed to DB."
-    assert record.because == "an administrator asked for it"
-    assert (record.author, record.changes) == (NOBODY, ())
-
-
-def test_author_needs_format_13() -> None:
-    update = Rename(kind="group", id=SQL, name="DB")
-
-    assert format_of_proposal(proposal(update, NOBODY)) == format_of(update) == 1
-    assert codec.encode_proposal(proposal(update))[0] == format_of_proposal(proposal(update)) == 13
-    assert codec.decode_proposal(codec.encode_proposal(proposal(update))) == proposal(update)
-    older = bytes([12]) + codec.encode_proposal(proposal(update))[1:]
-    with pytest.raises(Exception, match="format version 12"):
-        codec.decode_proposal(older)
-    assert format_of(Batch(updates=(update,), whole=True)) == 13
+    assert codec.decode_proposal(codec.encode_proposal(authored)) == authored

@@ -8,10 +8,11 @@ import pytest
 
 from clussvc import codec
 from clussvc.global_update.format_versions import LATER_FIELDS, allowed_at_level, format_of, later_values, level_of
-from clussvc.global_update.updates import Batch, CreateGroup, SetLevel, SetWitness
+from clussvc.global_update.updates import Batch, ClearFailures, CreateGroup, SetLevel
 from clussvc.model.config import Config, FenceDevice, Group, JoinToken, Network, Node, Resource
+from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, RequestId
-from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
+from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.model.voting.witness import Witness
@@ -44,7 +45,7 @@ FIELDS_AT_FAB5760 = {
 
 @pytest.mark.parametrize("cls", FIELDS_AT_FAB5760, ids=lambda cls: cls.__name__)
 def test_every_later_field_is_listed(cls: type) -> None:
-    """Otherwise a node of the older release would compute another digest or refuse the stored data."""
+    """Otherwise digests would change, and stored data would be refused."""
     known = FIELDS_AT_FAB5760[cls].split()
     later = {each.name for each in fields(cls)} - set(known)
     assert set(LATER_FIELDS.get(cls.__name__, ())) == later
@@ -52,47 +53,57 @@ def test_every_later_field_is_listed(cls: type) -> None:
 
 
 def test_later_fields_are_omitted_while_they_have_their_default() -> None:
-    old = World().do(CREATE_CLUSTER).config
-    assert old is not None
-    assert b"level" not in codec.encode_config(old)
-    assert later_values(old) == {}
+    old = World().do(replace(CREATE_CLUSTER, types=())).config
+    assert b"time_zone" not in codec.encode_config(old)
+    assert later_values(old) == {"level": LEVEL_MAX}
 
-    new = replace(old, level=1)
-    assert codec.decode_config(codec.encode_config(new)).level == 1
-    assert later_values(new) == {"level": 1}
+    new = replace(old, time_zone="UTC")
+    assert codec.decode_config(codec.encode_config(new)) == new
     assert codec.config_digest(new) != codec.config_digest(old)
 
 
-def test_level_0_allows_no_newer_format() -> None:
-    group = CreateGroup(group=GroupId("g"), name="G")
-    old = World().do(CREATE_CLUSTER).config
+@pytest.mark.parametrize(("level", "first_byte"), [(4, 1), (5, 2)])
+def test_older_releases_refuse_a_configuration_from_level_5_on(level: int, first_byte: int) -> None:
+    config = World().do(replace(CREATE_CLUSTER, level=level)).config
+    data = codec.encode_config(config)
 
-    assert allowed_at_level(old, Batch(updates=(group, SetWitness(path="/w", token="t"))))
-    newest = replace(CREATE_CLUSTER, level=1)
-    assert format_of(newest) == 13
-    assert not allowed_at_level(old, Batch(updates=(group, newest)))
-
-
-def test_set_level_is_written_in_the_format_of_the_new_level() -> None:
-    assert [format_of(SetLevel(level=level)) for level in range(LEVEL_MAX + 1)] == list(FORMAT_OF_LEVEL)
-    assert LEVEL_MAX + 1 == len(FORMAT_OF_LEVEL)
+    assert (data[0], codec.decode_config(data)) == (first_byte, config)
+    with pytest.raises(ClusterError) as refused:
+        codec.decode_config(b"\x03" + data[1:])
+    assert refused.value.code == "unknown-form"
 
 
-def test_an_update_needs_the_level_that_introduced_it_and_not_the_newest() -> None:
-    assert level_of(CreateGroup(group=GroupId("g"), name="G")) == 0
-    assert [level_of(SetLevel(level=level)) for level in range(LEVEL_MAX + 1)] == list(range(LEVEL_MAX + 1))
+def test_level_4_allows_no_newer_format() -> None:
+    group, clear = CreateGroup(group=GroupId("g"), name="G"), ClearFailures(group=GroupId("g"))
+    old = World().do(replace(CREATE_CLUSTER, level=4)).config
+
+    assert allowed_at_level(old, Batch(updates=(group, clear)))
+    assert not allowed_at_level(old, Batch(updates=(group, replace(clear, overlaps=True))))
+    assert (format_of(group), level_of(group)) == (16, 4)
+
+
+@pytest.mark.parametrize(("level", "version"), [(0, 16), *FORMAT_OF_LEVEL.items()])
+def test_an_entry_that_sets_the_level_is_written_in_its_format(level: int, version: int) -> None:
+    assert format_of(SetLevel(level=level)) == format_of(replace(CREATE_CLUSTER, level=level)) == version
 
 
 def test_the_level_rises_and_never_falls() -> None:
-    world = World().do(CREATE_CLUSTER)
+    world = World().do(replace(CREATE_CLUSTER, level=LEVEL_MIN))
 
-    assert world.send(SetLevel(level=0)).refusal is not None
-    assert world.send(SetLevel(level=LEVEL_MAX + 1)).refusal is not None
-    world.do(SetLevel(level=1))
-    assert world.config is not None
-    assert world.config.level == 1
+    for level in (0, LEVEL_MIN - 1, LEVEL_MIN, LEVEL_MAX + 1):
+        assert world.send(SetLevel(level=level)).refusal is not None
+    world.do(SetLevel(level=LEVEL_MAX))
+    assert world.config.level == LEVEL_MAX
     assert world.records[0].name == "cluster.level"
-    assert world.send(SetLevel(level=1)).refusal is not None
+
+
+def test_no_cluster_is_created_or_changed_below_the_lowest_level() -> None:
+    world = World()
+    assert world.send(replace(CREATE_CLUSTER, level=LEVEL_MIN - 1)).refusal.code == "bad-argument"
+
+    world.config = replace(world.do(CREATE_CLUSTER).config, level=LEVEL_MIN - 1)
+    with pytest.raises(AssertionError):
+        world.send(SetLevel(level=LEVEL_MIN))
 
 
 def test_a_new_cluster_begins_at_its_level() -> None:

@@ -14,10 +14,8 @@ FAILED = ReloadFailed(resource=APP, text="no", rejected={"CommandLine": "bad"}, 
 SLOW = WarningChanged(resource=APP, key="speed", text="slow")
 
 
-def at_level(level):
-    world = three_nodes()
-    world.config = replace(world.config, level=level)
-    return world.report(APP, ResourceState.ONLINE)
+def running():
+    return three_nodes().report(APP, ResourceState.ONLINE)
 
 
 def drain(world, queue, *notices):
@@ -37,27 +35,20 @@ def configure(world, line):
 
 
 def test_the_last_good_values_stay_until_the_properties_are_set_again():
-    world = configure(at_level(2), "bad")
+    world = configure(running(), "bad")
     assert drain(world, NoticeQueue(N1), FAILED) == ["resource.reload_failed"]
     assert (world.resource(APP).private, world.resource(APP).effective_private) == ({"CommandLine": "bad"}, OLD)
     assert configure(world, "bad").resource(APP).effective_private == {"CommandLine": "bad"}
 
 
 def test_a_late_report_does_not_override_a_correction():
-    world = configure(configure(at_level(2), "bad"), "corrected")
+    world = configure(configure(running(), "bad"), "corrected")
     drain(world, NoticeQueue(N1), FAILED)
     assert world.resource(APP).effective_private == {"CommandLine": "corrected"}
 
 
-def test_older_levels_get_only_what_their_nodes_can_read():
-    for level, events in ((1, ["node.trouble"] * 2), (0, [])):
-        world = configure(at_level(level), "bad")
-        assert drain(world, NoticeQueue(N1), FAILED, SLOW) == events
-        assert not world.resource(APP).warning_messages
-
-
 def test_a_warning_is_one_event_and_ends_with_the_next_start():
-    world, queue = at_level(2), NoticeQueue(N1)
+    world, queue = running(), NoticeQueue(N1)
     assert drain(world, queue, SLOW, replace(SLOW, text="slower")) == ["resource.warning"]
     assert world.resource(APP).active_warnings == ("slower",)
     queue.starting([APP], world.config)

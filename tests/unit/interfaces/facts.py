@@ -69,7 +69,7 @@ def log_facts():
     batch = Batch(updates=(CancelOperation(number=7, who="ann"),), whole=True)
     author = Author(who="ann", place="NODE1", why="a test")
     entry = codec.encode_proposal(Proposal(request="r1", proposer=2, at_ms=3_000, update=batch, author=author))
-    subjects = {f"level {level}": {f"format {version}"} for level, version in enumerate(FORMAT_OF_LEVEL)}
+    subjects = {f"level {level}": {f"format {version}"} for level, version in FORMAT_OF_LEVEL.items()}
     return subjects | {"a batch with an author": {entry.hex()}}
 
 

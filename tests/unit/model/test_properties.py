@@ -6,6 +6,7 @@ import pytest
 
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import (
     DWORD_MAX,
@@ -17,17 +18,17 @@ from clussvc.model.properties import (
     common_changes,
     common_values,
     convert,
-    default_at_level,
     display_value,
     find_property,
     private_changes,
 )
 from clussvc.model.reports import Report
-from clussvc.model.settings import LAN, PROPERTY_BYTES_MAX, WAN
+from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.settings import PROPERTY_BYTES_MAX, WAN, parse_profile
 
-CONFIG = Config(cluster=ClusterId("c"), name="CLUSTER")
+CONFIG = Config(cluster=ClusterId("c"), name="CLUSTER", timing=parse_profile("auto"))
 NODE = Node(id=NodeId(1), name="n1", addresses=("192.0.2.1",), port=3343)
-GROUP = Group(id=GroupId("g"), name="Group 0")
+GROUP = Group(id=GroupId("g"), name="Group 0", failover_delay_s=MEASURED_DELAY)
 RESOURCE = Resource(id=ResourceId("r"), name="Disk Q:", type="Generic Script", group=GROUP.id)
 
 ACCEPTED: list[tuple[str, str, PropertyValue, StoredValue]] = [
@@ -101,7 +102,7 @@ def test_displayed_values_round_trip(thing: Config | Node | Group | Resource) ->
         assert not isinstance(converted, BadValue)
         assert getattr(thing, known.attribute) == converted, known.name
         if not known.read_only:
-            assert display_value(known, converted) == default_at_level(known, CONFIG.level), known.name
+            assert display_value(known, converted) == known.default, known.name
 
 
 def test_every_attribute_exists_and_is_named_once() -> None:
@@ -127,7 +128,7 @@ def test_group_listing_matches_mscs() -> None:
         ("D", "MaxInstances", 0),
         ("S", "QuorumRequired", "auto"),
         ("D", "FailbackDelay", 10),
-        ("S", "FailoverDelay", "0"),
+        ("S", "FailoverDelay", "measured"),
         ("D", "SuspendTimeout", 60),
         ("D", "MinHealthyTime", 10),
         ("D", "RecoveryTime", 0),
@@ -150,7 +151,7 @@ def test_group_listing_matches_mscs() -> None:
 def test_changes_are_all_or_nothing() -> None:
     """The first problem is reported. Otherwise the fields to replace are returned, and None means the default."""
     assert {"failover_threshold": 5, "failover_period_h": 6} == common_changes(
-        "group", "group 'x'", {"failoverthreshold": 5, "FailoverPeriod": None}, level=0
+        "group", "group 'x'", {"failoverthreshold": 5, "FailoverPeriod": None}, level=LEVEL_MIN
     )
     cases: list[tuple[dict[str, PropertyValue | None], str]] = [
         ({"FailoverThreshold": 5, "Colour": "red"}, "unknown-property"),
@@ -158,7 +159,7 @@ def test_changes_are_all_or_nothing() -> None:
         ({"FailoverPeriod": 9999}, "bad-property"),
     ]
     for values, code in cases:
-        refused = common_changes("group", "group 'x'", values, level=0)
+        refused = common_changes("group", "group 'x'", values, level=LEVEL_MIN)
         assert isinstance(refused, Report)
         assert code == refused.code
 
@@ -188,5 +189,5 @@ def test_only_decimal_and_hex_numbers_are_parsed(text: str, number: int | None) 
 
 
 def test_profile_default_is_the_default_of_a_cluster() -> None:
-    """``/usedefault`` of the timing profile is lan."""
-    assert {"timing": LAN} == common_changes("cluster", "c", {"timingprofile": None}, level=0)
+    """``/usedefault`` of the timing profile is auto."""
+    assert {"timing": parse_profile("auto")} == common_changes("cluster", "c", {"timingprofile": None}, level=LEVEL_MIN)

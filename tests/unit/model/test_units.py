@@ -83,7 +83,7 @@ def test_a_unit_is_guessed_only_if_none_is_declared():
     built_in = TypeDeclaration(name="Generic Application", description="", private=(known,))
 
     assert ("", "s") == (built_in.unit_of(known), replace(built_in, package="other").unit_of(known))
-    assert ("ms", "s") == (units.declared(row | {"unit": "ms"}).unit, units.declared(row).unit)
+    assert "ms" == units.declared(row | {"unit": "ms"}).unit
 
 
 @pytest.mark.parametrize(

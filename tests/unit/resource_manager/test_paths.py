@@ -40,7 +40,7 @@ def disk(name, point, *needs):
 
 
 def config_of(*members, **fields):
-    return replace(cluster(group("A", 1, **fields), group("B", 2), *members), types=TYPES, level=3)
+    return replace(cluster(group("A", 1, **fields), group("B", 2), *members), types=TYPES)
 
 
 def implied(*members):

@@ -7,8 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import RegisterType, ReportMissingTypes, SetLevel
-from clussvc.model.resources.resource_type import without_traits
+from clussvc.global_update.updates import RegisterType, ReportMissingTypes
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.service.resource_types.registration import TypeRegistrar
 from tests.unit.global_update.apply.test_resource_types import MARKER, newest
@@ -57,15 +56,13 @@ def test_newer_and_new_built_in_types_are_registered(told):
     new = replace(BUILT_IN[1], name="Brand New")
     _, said = told(world, (newer, *BUILT_IN[1:], new, MARKER))
 
-    expected = [RegisterType(declaration=without_traits(info)) for info in (newer, new)]
+    expected = [RegisterType(declaration=info) for info in (newer, new)]
     assert [said.get(timeout=10), said.get(timeout=10)] == expected
     assert "marker file" not in world.config.types, "a package's type is registered by an administrator"
 
 
-def test_a_package_gets_its_traits_at_level_3(told):
+def test_a_package_that_is_stored_without_traits_gets_them(told):
     world, with_traits = newest(MARKER), replace(MARKER, reloadable=True)
-    keeper, said = told(world, (*BUILT_IN, with_traits))
-
-    keeper.update_config(world.do(SetLevel(level=3, types=BUILT_IN)).config)
+    _, said = told(world, (*BUILT_IN, with_traits))
 
     assert said.get(timeout=10) == RegisterType(declaration=with_traits)

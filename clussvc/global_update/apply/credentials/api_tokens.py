@@ -25,7 +25,7 @@ def create_api_token(config: Config, update: CreateApiToken, at_ms: int) -> Resu
     if len(config.api_tokens) >= API_TOKENS_MAX:
         oldest = min(config.api_tokens, key=lambda known: known.expires_ms)
         # The new expiry comes from the clocks of several nodes, and so limits a proposer's clock that is far ahead.
-        if config.level < FORGETTING_LEVEL or oldest.expires_ms >= min(at_ms, token.expires_ms):
+        if oldest.expires_ms >= min(at_ms, token.expires_ms):
             return credential_limit_reached("API tokens", API_TOKENS_MAX)
         config = _without(config, oldest)
         note = f" The expired token {oldest.name} was removed."

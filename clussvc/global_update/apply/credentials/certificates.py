@@ -4,7 +4,7 @@ A certificate is identified by its key, which is kept on renewal. Certificates i
 quorum were never recorded, so all certificates of a name can also be revoked at once. After that, only certificates
 recorded later are valid for the name.
 
-From functional level 4 on, a full table forgets revoked and expired records. From then on only recorded certificates
+A full table forgets revoked and expired records. From then on only recorded certificates
 are valid, so a forgotten one stays invalid whatever the clocks show.
 """
 
@@ -17,7 +17,7 @@ from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
 from clussvc.model.config import Certificate, Config
 from clussvc.model.messages import Suggestion
-from clussvc.model.reports import Report, Severity, bad_argument, credential_limit_reached, limit_reached
+from clussvc.model.reports import Severity, bad_argument, credential_limit_reached, limit_reached
 
 CERTIFICATES_MAX: Final = 2_000
 """The maximum number of certificates. The same number of revoked names may be stored in addition."""
@@ -38,14 +38,14 @@ def record_certificate(config: Config, update: RecordCertificate, at_ms: int) ->
     """Record a certificate, unless its key is already recorded, and its latest expiry time."""
     if not update.key or (update.existing and is_revoked(config, update.name, update.key)):
         return Accepted(config=config)
-    if config.level >= 2 and update.expires_ms > config.certificate_expiry_ms.get(update.key, 0):
+    if update.expires_ms > config.certificate_expiry_ms.get(update.key, 0):
         expiry_ms = {**config.certificate_expiry_ms, update.key: update.expires_ms}
         config = replace(config, certificate_expiry_ms=dict(sorted(expiry_ms.items())))
     if any(each.key == update.key for each in config.certificates):
         return Accepted(config=config)
-    kept = _with_room(config, config.certificates, _expired(config, at_ms))
+    kept = _with_room(config.certificates, _expired(config, at_ms))
     if len(kept) >= CERTIFICATES_MAX:
-        return _table_full(config)
+        return credential_limit_reached("certificates that are neither revoked nor expired", CERTIFICATES_MAX)
     new = Certificate(name=update.name, key=update.key, role=update.role)
     message = f"Certificate {new.key} was issued to {new.name} ({new.role})."
     return _accepted(config, (*kept, new), message)
@@ -58,20 +58,14 @@ def _expired(config: Config, at_ms: int) -> list[Certificate]:
     return sorted(expired, key=lambda known: expiry_ms[known.key])
 
 
-def _with_room(config: Config, table: tuple[Certificate, ...], expired: list[Certificate]) -> tuple[Certificate, ...]:
+def _with_room(table: tuple[Certificate, ...], expired: list[Certificate]) -> tuple[Certificate, ...]:
     """Make room for one record if possible. Expired ones go last, because the proposer's clock may be wrong."""
     excess = len(table) + 1 - CERTIFICATES_MAX
-    if excess <= 0 or config.level < FORGETTING_LEVEL:
+    if excess <= 0:
         return table
     revoked = [known for known in table if known.revoked]
     forgotten = set((revoked + expired)[:excess])
     return tuple(known for known in table if known not in forgotten)
-
-
-def _table_full(config: Config) -> Report:
-    if config.level < FORGETTING_LEVEL:
-        return limit_reached("certificates", CERTIFICATES_MAX)
-    return credential_limit_reached("certificates that are neither revoked nor expired", CERTIFICATES_MAX)
 
 
 def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
@@ -88,7 +82,7 @@ def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
         )
     after = tuple(replace(each, revoked=True) if each in selected else each for each in config.certificates)
     if not update.key and all(each.key for each in own):
-        after = _with_room(config, after, expired=[])
+        after = _with_room(after, expired=[])
         after += (Certificate(name=update.name, key="", revoked=True),)
     if len(after) > 2 * CERTIFICATES_MAX:
         return limit_reached("certificates", 2 * CERTIFICATES_MAX)

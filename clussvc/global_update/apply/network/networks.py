@@ -205,8 +205,8 @@ def report_interfaces(config: Config, update: ReportInterfaces) -> Result:
 
 
 def _with_failbacks(before: Config, after: Config) -> Config:
-    """Trigger failback to the nodes that have regained a client network, from functional level 3 on."""
-    for network in (network for network in after.all_networks if network.client and after.level >= 3):
+    """Trigger failback to the nodes that have regained a client network."""
+    for network in (network for network in after.all_networks if network.client):
         states = interface_states(after, network)
         for node, former in interface_states(before, network).items():
             if former is InterfaceState.FAILED and states[node] is not InterfaceState.FAILED:

@@ -19,7 +19,7 @@ def cut_off_events(before: Config, after: Config, update: Update) -> Iterator[Re
 
     They are informational, because the events of the interfaces already cause the notifications.
     """
-    if after.level < 2 or (no_problems_reported(before) and no_problems_reported(after)):
+    if no_problems_reported(before) and no_problems_reported(after):
         return
     earlier = {network.id: network for network in before.all_networks}
     for network in after.all_networks:

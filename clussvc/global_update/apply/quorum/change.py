@@ -104,7 +104,7 @@ def with_timing(config: Config, timing: Timing) -> Config:
     while a longer lease still runs (rule R3). After a change to a faster timing, the slowest existing timing applies to
     every node that has not confirmed the change (``timing_version``).
 
-    From functional level 2 on, an open witness stays open, since the voters are the same.
+    An open witness stays open, since the voters are the same.
     """
     if timing == config.timing:
         return config
@@ -118,7 +118,7 @@ def with_timing(config: Config, timing: Timing) -> Config:
         voters_version=version,
         timing_version=version if quicker else config.timing_version,
         longest_lease_ms=_longest_lease_ms(config, timing),
-        witness_timing_changes=config.witness_timing_changes + (config.level >= 2 and config.witness_open),
+        witness_timing_changes=config.witness_timing_changes + config.witness_open,
     )
 
 

@@ -26,7 +26,7 @@ _TOKEN = re.compile(r"[0-9a-f]{16}", re.ASCII)
 
 def set_witness(config: Config, update: SetWitness) -> Result:
     """Set or remove the witness. Decisions of the previous witness become void."""
-    is_store = config.level >= 2 and is_store_url(update.path)
+    is_store = is_store_url(update.path)
     if update.path and config.quorum.kind is not QuorumKind.MAJORITY:
         return witness_refused(f"the quorum is a {config.quorum.kind.value}, and only a majority node set counts votes")
     if len(update.path) > WITNESS_PATH_LENGTH_MAX or (update.path and not (is_store or update.path.startswith("/"))):

@@ -1,4 +1,4 @@
-"""Forced promotion (``/forceleader``) of replicas that are OCF agents, from functional level 2 on.
+"""Forced promotion (``/forceleader``) of replicas that are OCF agents.
 
 Their primary resource, of type Leadership, keeps no synchronous set, so its ``in_step`` field is free to name the
 forced node. That confines the group to the node, and tells the Leadership resource there to ignore the promotion score.

@@ -17,7 +17,6 @@ from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
-from clussvc.model.ids import NodeId
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.resources.traits import Capability
 from clussvc.replication.rules.sync_set import last_primary
@@ -29,17 +28,17 @@ TIMELINE_LEAP: Final = 16
 
 
 def await_positions(config: Config) -> Config:
-    """Mark the WAL history of every replicated database as possibly outdated. It exists from functional level 2 on."""
+    """Mark the WAL history of every replicated database as possibly outdated."""
     marked = []
     for primary in config.resources.values():
-        if config.level >= 2 and has_capability(config, primary, Capability.COMPARES_COPIES):
+        if has_capability(config, primary, Capability.COMPARES_COPIES):
             # Without a set, DRBD has to compare both disks before either is mounted.
             marked.append(replace(primary, in_step=(), history=None))
             continue
         if config.level >= 5 and primary.in_step and _compares_without_set(config, primary):
             marked.append(replace(primary, in_step=(), history=None))
             continue
-        if config.level < 2 or primary.history is None or uses_scores(config, primary):
+        if primary.history is None or uses_scores(config, primary):
             continue
         nodes = _replica_nodes(config, primary)
         history = replace(primary.history, awaited=nodes if len(nodes) > 1 else (), forced_start=primary.term + 1)
@@ -49,19 +48,6 @@ def await_positions(config: Config) -> Config:
 
 def _compares_without_set(config: Config, primary: Resource) -> bool:
     return last_primary(config, primary)[1] is not None or has_file_copies(config, primary)
-
-
-def prefer_missing_nodes(config: Config, listed: frozenset[NodeId]) -> Config:
-    """Keep only the unlisted nodes in the synchronous set, if the primary was not on a listed node.
-
-    ``listed`` are the nodes named when quorum was forced. This is used below functional level 2.
-    """
-    marked = []
-    for primary in config.resources.values():
-        missing = tuple(node for node in primary.in_step if node not in listed)
-        if missing and config.groups[primary.group].owned not in listed:
-            marked.append(replace(primary, in_step=missing))
-    return with_resources(config, marked) if marked else config
 
 
 def _replica_nodes(config: Config, primary: Resource) -> tuple[str, ...]:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.apply.ownership import with_pending_move
 from clussvc.global_update.apply.replicas.forced_promotion import force_promotion, uses_scores
 from clussvc.global_update.apply.replicas.outdated_history import with_report, without_waiting
@@ -28,7 +27,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report, Severity, bad_argument, stale
-from clussvc.model.resources.replicas import WalHistory
+from clussvc.model.resources.replicas import NOT_CAUGHT_UP, WalHistory
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resource_manager.known_types import has_capability
@@ -43,12 +42,11 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if group.owned != update.node or group.epoch != update.epoch:
         return stale(f"{config.node_name(update.node)} does not own group {group.name!r} under epoch {update.epoch}")
     if update.nodes is None:
-        text = NOT_CAUGHT_UP.at_level(config.level)
-        outdated = tuple(replace(each, words=text) if each.words else each for each in resource.standings)
+        outdated = tuple(replace(each, words=NOT_CAUGHT_UP) if each.words else each for each in resource.standings)
         return Accepted(config=with_resources(config, [replace(resource, term=resource.term + 1, standings=outdated)]))
     if update.term != resource.term:
         return stale(f"term {update.term} of {resource.name!r} is over")
-    if not update.nodes and config.level >= 2 and uses_scores(config, resource):
+    if not update.nodes and uses_scores(config, resource):
         return Accepted(
             config=with_resources(config, [replace(resource, in_step=())])
         )  # The forced promotion has been used.
@@ -59,7 +57,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
             "synchronous-set-contain",
             resource=resource.name,
         )
-    if (update.timeline or update.read_quorum) and config.level >= 2:
+    if update.timeline or update.read_quorum:
         history = resource.history or WalHistory()
         history = replace(history, read_quorum=update.read_quorum or history.read_quorum)
         resource = replace(resource, history=replace(history, allotted=max(history.allotted, update.timeline)))
@@ -111,7 +109,7 @@ def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result
     known = {each.node: each for each in (*leader.standings, *update.standings)}
     statuses = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
     if reporter is leader:
-        history = _advanced(leader, update) if config.level >= 2 else leader.history
+        history = _advanced(leader, update)
     else:
         history = with_report(leader.history, config.node_name(update.node), update.position)
     return Accepted(config=with_resources(config, [replace(leader, standings=statuses, history=history)]))
@@ -144,7 +142,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    if config.level >= 2 and uses_scores(config, resource):
+    if uses_scores(config, resource):
         return force_promotion(config, resource, node)
     awaits_first_set = config.level >= 5 and resource.term > 0 and not replicas_of(config, resource)
     if not resource.in_step and not awaits_first_set and not _compares_copies(config, resource):
@@ -155,13 +153,6 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         )
     group = config.groups[resource.group]
     leader = group.owned
-    if leader is not None and config.level < 2:
-        return bad_argument(
-            "{resource!r} is on {node}: move the group to change the primary.",
-            "move-group-change",
-            resource=resource.name,
-            node=config.node_name(leader),
-        )
     if leader is not None and not _is_idle(config, resource, node.id):
         return bad_argument(
             "{resource!r} is on {node}. Move the group to change the primary, or take it offline first to force one.",
@@ -178,7 +169,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         resource = replace(resource, history=replace(resource.history, position=None))
     if _compares_copies(config, resource):
         resource = replace(resource, history=WalHistory(forced=True))
-    elif config.level >= 3:
+    else:
         resource = replace(resource, history=replace(resource.history or WalHistory(), forced=True))
     message = f"{node.name} may become the primary of {resource.name}, although commits may be missing there."
     return Accepted(
@@ -196,7 +187,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
 
 
 def _compares_copies(config: Config, resource: Resource) -> bool:
-    return config.level >= 2 and has_capability(config, resource, Capability.COMPARES_COPIES)
+    return has_capability(config, resource, Capability.COMPARES_COPIES)
 
 
 def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:

@@ -41,7 +41,6 @@ from clussvc.global_update.updates import (
     ResumeNode,
     SetClusterProperties,
     SetGroupProperties,
-    SetLevel,
     SetNodeProperties,
     SetPreferredOwners,
     SetResourceProperties,
@@ -352,7 +351,7 @@ def test_state_reports_produce_events(world: World) -> None:
 def test_a_resource_that_starts_much_later_is_not_reported_as_a_start_of_its_group(
     world: World, later_ms: int, ending: str
 ) -> None:
-    world.do(SetLevel(level=2)).report(DISK, ON)
+    world.report(DISK, ON)
     update = ReportStates(node=N1, incarnation=1, lines=(ResourceStatus(resource=APP, state=ON),))
     at_ms = world.resource(DISK).since_ms + later_ms
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-from dataclasses import replace
 
 import pytest
 
@@ -26,7 +25,7 @@ CONF, KEY = "/etc/shop.conf", "/etc/shop.key"
 def config() -> Config:
     """NODE1 owns the group of R, which has two checkpoints."""
     made = cluster(node(1), node(2), group("WEB", 1), resource("r", "WEB"), resource("s", "WEB"))
-    return done(set_checkpoints(replace(made, level=1), SetCheckpoints(resource=R, add=(CONF, KEY))))
+    return done(set_checkpoints(made, SetCheckpoints(resource=R, add=(CONF, KEY))))
 
 
 def done(result: Accepted | Report) -> Config:
@@ -55,11 +54,8 @@ def test_only_the_owner_can_save(config: Config) -> None:
 
 
 def test_adding_again_keeps_what_was_saved(config: Config) -> None:
-    """Below level 2, content that was stored unencrypted is dropped when the checkpoint becomes secret."""
     config = done(saved(config, KEY, "readable"))
     assert config is done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,))))
-    hidden = done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,), secret=True)))
-    assert "" == hidden.checkpoints[checkpoint_id(R, KEY)].content
 
 
 def test_checkpoints_are_deleted_with_their_resource(config: Config) -> None:
@@ -75,10 +71,10 @@ def test_checkpoints_are_deleted_with_their_resource(config: Config) -> None:
     ],
 )
 def test_size_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit: str, words: str) -> None:
-    config = done(saved(config, KEY, "12345"))
+    config = done(saved(config, KEY, "MTIzNDU="))
     monkeypatch.setattr(checkpoints, limit, 10)
-    done(saved(config, CONF, "12345"))
-    refused = saved(config, CONF, "12345678901")
+    done(saved(config, CONF, "MTIzNDU="))
+    refused = saved(config, CONF, "MTIzNDU2Nzg5MDE=")
     assert isinstance(refused, Report) and words in refused.message
 
 
@@ -99,23 +95,17 @@ def test_invalid_paths_are_refused(config: Config, path: str, words: str) -> Non
     assert isinstance(refused, Report) and words in refused.message
 
 
-def test_checkpoints_need_level_1(config: Config) -> None:
-    refused = set_checkpoints(replace(config, level=0), SetCheckpoints(resource=R, add=("/etc/other",)))
-    assert isinstance(refused, Report) and "cluster upgrade finish" in refused.message
-
-
-@pytest.mark.parametrize(("level", "kib"), [(1, 192), (2, 256)])
-def test_monitor_gets_the_limit_that_apply_enforces(config: Config, level: int, kib: int) -> None:
-    """From level 2 on the compressed bytes count, and not their base64 text."""
-    config = replace(config, level=level)
+def test_monitor_gets_the_limit_that_apply_enforces(config: Config) -> None:
+    """The compressed bytes count, and not their base64 text."""
+    kib = 256
     assert set(size_limits(config).values()) == {kib << 10}
 
     done(saved(config, CONF, base64.b64encode(bytes(kib << 10)).decode()))
     assert isinstance(saved(config, CONF, base64.b64encode(bytes((kib << 10) + 1)).decode()), Report)
 
 
-def test_from_level_2_a_switch_to_encryption_keeps_the_saved_version(config: Config) -> None:
-    config = done(saved(replace(config, level=2), KEY, "readable"))
+def test_a_switch_to_encryption_keeps_the_saved_version(config: Config) -> None:
+    config = done(saved(config, KEY, "readable"))
     switched = done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,), secret=True)))
     assert (True, "readable", 1) in [
         (each.secret, each.content, each.version) for each in checkpoint_specs(switched, R, N2)

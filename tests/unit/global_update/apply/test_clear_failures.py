@@ -1,4 +1,4 @@
-"""Resetting a group's fail count. Below functional level 1, the behaviour of release 0.1.0 is kept."""
+"""Resetting a group's fail count."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from clussvc.global_update.updates import (
     ClearFailures,
     MoveGroup,
     RequestFailover,
-    SetLevel,
     SetResourceProperties,
     Update,
 )
@@ -20,12 +19,10 @@ from tests.unit.global_update.apply.test_accepted_updates import world as world 
 from tests.unit.global_update.world import APP, DISK, N2, SQL, World
 
 
-def failing(world: World, level: int) -> World:
+def failing(world: World) -> World:
     """Give the group earlier failovers and a pending failover request."""
-    if level:
-        world.do(SetLevel(level=level))
     assert world.config is not None
-    sql = replace(world.group(SQL), failovers=(1, 2), network_failovers=(3,) * level)
+    sql = replace(world.group(SQL), failovers=(1, 2), network_failovers=(3,))
     world.config = replace(world.config, groups={**world.config.groups, SQL: sql})
     return world.do(RequestFailover(group=SQL, epoch=1, resource=APP, because="dead", at_ms=7))
 
@@ -36,7 +33,7 @@ def failure_state(group: Group) -> tuple[object, ...]:
 
 def test_clear_failures_resets_the_counts(world: World) -> None:
     """All counts are reset, and only resources that should be online are retried."""
-    failing(world, 1)
+    failing(world)
     wanted = replace(world.resource(APP), persistent_state=True)
     unwanted = replace(world.resource(DISK), persistent_state=False)
     assert world.config is not None
@@ -49,36 +46,29 @@ def test_clear_failures_resets_the_counts(world: World) -> None:
 
 
 @pytest.mark.parametrize(
-    ("level", "update", "kept"),
+    ("update", "kept"),
     [
-        (1, SetResourceProperties(resource=DISK, private={"CommandLine": "true"}), False),
-        (1, SetResourceProperties(resource=APP, common={"PendingTimeout": 9_000}), False),
+        (SetResourceProperties(resource=DISK, private={"CommandLine": "true"}), False),
+        (SetResourceProperties(resource=APP, common={"PendingTimeout": 9_000}), False),
         (
-            1,
             SetResourceProperties(
                 resource=APP, private={"CurrentDirectory": "/"}, because="the resource itself set it"
             ),
             True,
         ),
-        (0, SetResourceProperties(resource=DISK, private={"CommandLine": "true"}), True),
     ],
-    ids=["a provider", "a time limit", "by the resource itself", "as at fab5760"],
+    ids=["a provider", "a time limit", "by the resource itself"],
 )
-def test_property_change_by_an_administrator_resets_the_counts(
-    world: World, level: int, update: Update, kept: bool
-) -> None:
-    failing(world, level)
+def test_property_change_by_an_administrator_resets_the_counts(world: World, update: Update, kept: bool) -> None:
+    failing(world)
     before = failure_state(world.group(SQL))
     world.do(update)
 
     assert (before if kept else ((), (), False)) == failure_state(world.group(SQL))
 
 
-@pytest.mark.parametrize(("level", "own", "of_networks"), [(0, (1, 2, 9), ()), (1, (1, 2), (3, 9))])
-def test_network_failovers_are_counted_separately(
-    world: World, level: int, own: tuple[int, ...], of_networks: tuple[int, ...]
-) -> None:
-    failing(world, level)
+def test_network_failovers_are_counted_separately(world: World) -> None:
+    failing(world)
     world.do(MoveGroup(group=SQL, to=N2, cause=MoveCause.NETWORK_FAILURE, because="x", epoch=1, at_ms=9))
 
-    assert (own, of_networks, False) == failure_state(world.group(SQL))
+    assert ((1, 2), (3, 9), False) == failure_state(world.group(SQL))

@@ -32,7 +32,6 @@ def test_a_revoked_record_makes_room_and_stays_invalid():
     assert is_revoked(config, "ci", "0")
     assert {"1": 100} == config.certificate_expiry_ms
     assert "no longer valid" in accepted.records[-1].message
-    assert "limit-reached" == handle(replace(full(revoked=True), level=3), BOB, 0).code
 
 
 def test_only_the_first_certificate_to_expire_makes_room():
@@ -78,4 +77,3 @@ def test_an_expired_token_makes_room():
     assert replace(EMPTY, api_tokens=(*table[1:], token)) == handle(config, update, 5_000).config
     assert "limit-reached" == handle(config, update, 50).code
     assert "Revoke one" in handle(config, update, 50).message
-    assert "limit-reached" == handle(replace(config, level=3), update, 5_000).code

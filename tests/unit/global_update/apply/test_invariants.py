@@ -326,7 +326,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(SetNetworkProperties, network=NETWORKS, common=COMMON, private=PRIVATE),
     st.builds(ReportInterfaces, node=NODES, incarnation=SMALL, interfaces=st.lists(INTERFACE, max_size=2).map(tuple)),
     st.builds(SetClusterProperties, common=COMMON, private=PRIVATE),
-    st.builds(SetLevel, level=SMALL, types=st.lists(DECLARATION, max_size=2).map(tuple)),
+    st.builds(SetLevel, level=st.integers(3, 6), types=st.lists(DECLARATION, max_size=2).map(tuple)),
     st.builds(RegisterType, declaration=DECLARATION),
     st.builds(DeleteType, type=TYPES),
     st.builds(SetTypeProperties, type=TYPES, common=COMMON, private=PRIVATE),
@@ -662,7 +662,7 @@ def test_every_step_keeps_the_rules_of_instances(steps: list[Step]) -> None:
 @given(steps=st.lists(STEPS, min_size=15, max_size=60))
 @LIMITS
 def test_value_changes_are_numbered_consecutively(steps: list[Step]) -> None:
-    """From functional level 1 on, the numbers allow a restore to an earlier point in the history."""
+    """The numbers allow a restore to an earlier point in the history."""
     assert BASE is not None
 
     def check(before: Config, applied: Applied, update: Update) -> None:
@@ -670,7 +670,7 @@ def test_value_changes_are_numbered_consecutively(steps: list[Step]) -> None:
         numbers = [record.number for record in applied.records if record.changes]
         assert numbers == [*range(before.changes + 1, applied.config.changes + 1)]
 
-    run(steps, check, replace(BASE, level=1))
+    run(steps, check, BASE)
 
 
 @given(steps=st.lists(STEPS, max_size=15), data=st.data())
@@ -686,10 +686,13 @@ def test_repeating_requests_changes_nothing(steps: list[Step], data: st.DataObje
         assert again.refusal == recent_refusal(config, RequestId(f"law-{request}"))
 
 
-@given(updates=st.lists(LEAVES, max_size=12))
+@given(updates=st.lists(LEAVES.filter(lambda update: not isinstance(update, RecordUndo)), max_size=12))
 @LIMITS
 def test_a_batch_is_its_updates_in_order(updates: list[Update]) -> None:
-    """One batch and separate entries give the same configuration and events. The result is the first refusal."""
+    """One batch and separate entries give the same configuration and events. The result is the first refusal.
+
+    RecordUndo is the exception, because it marks the rest of its batch.
+    """
     assert BASE is not None
     author = Author(who="alice")
     batch = apply(BASE, replace(proposal(0, Batch(updates=tuple(updates))), author=author))

@@ -247,11 +247,17 @@ def test_new_incarnation_has_no_interface_report(world: World) -> None:
 
 def test_failed_link_produces_one_event(world: World) -> None:
     applied = report_interfaces(world, N1, trouble="the link eth0 is down")
-    assert events(applied) == [("interface.failed", 1127, "Cluster Network 1 - NODE1")]
+    assert events(applied) == [
+        ("interface.failed", 1127, "Cluster Network 1 - NODE1"),
+        ("network.cut-off", 0, "Cluster Network 1"),
+    ]
     assert applied.records[0].because == "the link eth0 is down"
     assert events(report_interfaces(world, N2, silent=(1,))) == [("network.contact-lost", 1123, "Cluster Network 1")]
     report_interfaces(world, N2)
-    assert events(report_interfaces(world, N1)) == [("interface.up", 0, "Cluster Network 1 - NODE1")]
+    assert events(report_interfaces(world, N1)) == [
+        ("interface.up", 0, "Cluster Network 1 - NODE1"),
+        ("network.reconnected", 0, "Cluster Network 1"),
+    ]
 
 
 def test_a_network_that_goes_down_and_comes_back(world: World) -> None:
@@ -263,6 +269,7 @@ def test_a_network_that_goes_down_and_comes_back(world: World) -> None:
     assert events(report_interfaces(world, N3)) == [
         ("interface.up", 0, "Cluster Network 1 - NODE3"),
         ("network.up", 1128, "Cluster Network 1"),
+        ("network.reconnected", 0, "Cluster Network 1"),
     ]
 
 

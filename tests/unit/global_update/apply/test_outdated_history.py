@@ -19,7 +19,7 @@ from tests.unit.global_update.apply.test_wal_position import (  # noqa: F401
     put,
     recorded,
 )
-from tests.unit.global_update.world import APP, N1, N2
+from tests.unit.global_update.world import APP, N1
 
 ALL = ("NODE1", "NODE2", "NODE3")
 
@@ -32,7 +32,7 @@ def test_a_forced_start_awaits_all_nodes_until_an_administrator_chooses(recorded
     assert recorded.config == decode_config(encode_config(recorded.config))
 
     recorded.do(ForcePrimary(resource=APP, node=N1))
-    assert WalHistory(allotted=3 + TIMELINE_LEAP, started=3) == recorded.resource(APP).history
+    assert WalHistory(allotted=3 + TIMELINE_LEAP, started=3, forced=True) == recorded.resource(APP).history
 
 
 def test_a_reset_of_the_quorum_disk_awaits_all_nodes(recorded):
@@ -46,8 +46,3 @@ def test_the_position_rises_to_the_newest_report_of_the_same_database():
         history = with_report(history, node, end)
     assert WalHistory(position=newest, allotted=5, started=5) == history
     assert history == with_report(history, "NODE1", replace(AT, timeline=6))
-
-
-def test_at_level_1_a_listed_replica_is_out_of_sync_if_the_primary_is_missing(world):
-    assert (N1,) == with_forced_quorum(world.config, voters=frozenset({N2}), generation=9).resources[APP].in_step
-    assert (N1, N2) == with_forced_quorum(world.config, voters=frozenset({N1}), generation=9).resources[APP].in_step

@@ -29,13 +29,11 @@ from clussvc.global_update.updates import (
     RemovePossibleOwner,
     Rename,
     SetGroupProperties,
-    SetLevel,
     SetPreferredOwners,
     SetResourceProperties,
     Update,
 )
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import PROPERTIES, common_values
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
@@ -409,7 +407,7 @@ def test_numbers_beyond_the_last_instance_are_free() -> None:
 )
 def test_instances_inherit_every_other_common_property(kind: str, own: set[str]) -> None:
     """A new property is inherited without being listed anywhere but in the property table."""
-    world = parallel_nodes().do(SetLevel(level=LEVEL_MAX))
+    world = parallel_nodes()
     not_inherited = {"PersistentState", "SecretProperties", *own}
     inherited = [each for each in PROPERTIES[kind] if not each.read_only and each.name not in not_inherited]
     common: dict[str, Any] = {}
@@ -432,22 +430,18 @@ def test_instances_inherit_every_other_common_property(kind: str, own: set[str])
         assert values[each] == expected[each] != each.default, each.name
 
 
-@pytest.mark.parametrize(
-    ("level", "because"), [(1, "WEB is to run in instances"), (2, "WEB is becoming a parallel group")]
-)
-def test_stored_reason_has_the_wording_of_its_level(level: int, because: str) -> None:
-    world = three_nodes().do(SetLevel(level=level))
+def test_the_stored_reason_keeps_its_wording() -> None:
+    world = three_nodes()
 
     world.do(SetGroupProperties(group=WEB, common={"GroupType": "parallel"}, instances=True))
 
     move = world.group(WEB).move
     assert move is not None
-    assert move.because == because
+    assert move.because == "WEB is becoming a parallel group"
 
 
 def test_property_marked_secret_on_the_parent_is_hidden_on_its_instances() -> None:
     world = parallel_nodes().do(
-        SetLevel(level=2),
         SetGroupProperties(group=WEB, common={"SecretProperties": "Licence"}, private={"Licence": "hunter22"}),
     )
 

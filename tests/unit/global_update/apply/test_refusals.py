@@ -274,7 +274,7 @@ REFUSALS: list[tuple[Callable[[World], None], Update, str]] = [
     (nothing, DeleteResource(resource=DISK), "dependents-exist"),
     (nothing, SetResourceProperties(resource=NOTHING), "resource-not-found"),
     (nothing, SetResourceProperties(resource=APP, common={"Type": "x"}), "read-only-property"),
-    (nothing, SetResourceProperties(resource=APP, private={"CurrentDirectory": "here"}), "bad-property"),
+    (nothing, SetResourceProperties(resource=APP, private={"CurrentDirectory": 7}), "bad-property"),
     (n1_paused, SetResourceProperties(resource=APP, common={"PersistentState": 1}), "node-paused"),
     (nothing, OnlineResource(resource=NOTHING), "resource-not-found"),
     (n1_paused, OnlineResource(resource=APP), "node-paused"),

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.format_versions import level_of
 from clussvc.global_update.result import with_groups, with_node, with_resources
 from clussvc.global_update.updates import ConfirmNodeDown, EvictNode, NodeUp
 from clussvc.membership.regroup import next_eviction
@@ -20,9 +19,7 @@ REPLACE = EvictNode(node=N2, replace=True)
 
 @pytest.fixture
 def world():
-    world = three_nodes().do(create(), ConfirmNodeDown(node=N2))
-    world.config = replace(world.config, level=level_of(REPLACE))
-    return world
+    return three_nodes().do(create(), ConfirmNodeDown(node=N2))
 
 
 def evict(world, update):
@@ -72,8 +69,7 @@ def test_a_repetition_changes_nothing_and_an_eviction_removes_the_vacancy(world)
     assert {N1, N3} == world.config.nodes.keys()
 
 
-def test_it_needs_level_4_and_a_free_number(world):
+def test_it_needs_a_free_number(world):
     world.config = replace(world.config, next_node_id=NODE_ID_MAX + 1)
 
-    assert 4 == level_of(REPLACE)
     assert "limit-reached" == world.send(REPLACE).refusal.code

@@ -17,7 +17,6 @@ from clussvc.global_update.updates import (
     RegisterType,
     RemoveDependency,
     ReportMissingTypes,
-    SetLevel,
     SetResourceProperties,
     SetTypeProperties,
 )
@@ -27,7 +26,7 @@ from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, 
 from clussvc.model.states import MoveCause
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.catalogue import built_in_declarations
-from tests.unit.global_update.world import APP, CREATE_CLUSTER, DISK, N1, N2, SQL, WEB, World, join, three_nodes
+from tests.unit.global_update.world import APP, CREATE_CLUSTER, DISK, N1, N2, SQL, WEB, World, join
 
 BUILT_IN = built_in_declarations()
 MARKER = TypeDeclaration(
@@ -41,7 +40,7 @@ MARKER = TypeDeclaration(
 
 def newest(*types):
     """Return a two-node cluster with a group and these additional types."""
-    world = World().do(replace(CREATE_CLUSTER, level=1, types=BUILT_IN))
+    world = World().do(CREATE_CLUSTER)
     join(world, "NODE2")
     return (
         world.up(N1).up(N2).do(*(RegisterType(declaration=each) for each in types), CreateGroup(group=SQL, name="SQL"))
@@ -60,11 +59,8 @@ def refused(world, update, words):
     assert replace(world.config, recent={}) == replace(before, recent={})
 
 
-def test_raising_the_level_registers_the_types():
-    world = World().do(CREATE_CLUSTER)
-    refused(world, RegisterType(declaration=MARKER), "cluster upgrade finish")
-    assert world.config.types == {}
-    world.do(SetLevel(level=1, types=BUILT_IN), RegisterType(declaration=MARKER))
+def test_registered_types_are_stored():
+    world = World().do(CREATE_CLUSTER, RegisterType(declaration=MARKER))
 
     assert {known.name for known in world.config.types.values()} == {each.name for each in (*BUILT_IN, MARKER)}
     assert decode_config(encode_config(world.config)) == world.config
@@ -112,7 +108,7 @@ def test_conflicting_declarations_of_a_type():
     world = newest(MARKER).do(mark(mode=7), SetTypeProperties(type="marker file", common={"Description": "ours"}))
     other = replace(MARKER, is_alive_interval_ms=5_000)
     refused(world, RegisterType(declaration=other), "raise the version")
-    refused(world, RegisterType(declaration=replace(other, version=2, private=MARKER.private[:1])), "has the property")
+    refused(world, RegisterType(declaration=replace(other, version=2, private=MARKER.private[:1])), "leaves out Mode")
     refused(world, RegisterType(declaration=replace(other, version=2, package="fakes")), "from package markers")
     world.do(RegisterType(declaration=replace(other, version=2)))
     refused(world, RegisterType(declaration=MARKER), "has version 2")
@@ -158,15 +154,3 @@ def test_group_is_placed_only_where_its_types_are_installed(lacks):
         assert "not installed on NODE2" in choice.because
     else:
         assert choice.node == N2
-
-
-def test_maintenance_mode_property_needs_level_1():
-    """Nodes of release 0.1.0 do not know the property."""
-    world = three_nodes()
-    maintain = SetResourceProperties(resource=DISK, common={"MaintenanceMode": 1})
-    refused(world, maintain, "MaintenanceMode")
-
-    world.do(SetLevel(level=1, types=BUILT_IN), maintain)
-
-    assert world.resource(DISK).maintenance
-    assert decode_config(encode_config(world.config)) == world.config

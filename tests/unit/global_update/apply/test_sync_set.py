@@ -25,7 +25,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.model.ids import RequestId
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
-from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
 from tests.unit.global_update.apply.test_resource_types import newest, refused
@@ -51,12 +51,12 @@ from tests.unit.global_update.world import (
 @pytest.fixture
 def world():
     """Three nodes. NODE1 is the primary in term 1, and NODE1 and NODE2 are in sync."""
-    world = World().do(replace(CREATE_CLUSTER, level=1))
+    world = World().do(CREATE_CLUSTER)
     join(world, "NODE2")
     join(world, "NODE3")
     world.up(N1).up(N2).up(N3).do(
         CreateGroup(group=SQL, name="SQL"),
-        CreateResource(resource=APP, name="lead", type="Generic Application", group=SQL),
+        CreateResource(resource=APP, name="lead", type="PostgreSQL Leader", group=SQL),
         AssignGroup(group=SQL, epoch=0, to=N1, because="a test"),
         sync_set_update(nodes=None),
         sync_set_update(term=1, nodes=(N2, N1)),
@@ -118,7 +118,15 @@ def test_a_running_primary_is_not_moved_without_another_replica_in_sync(world):
     assert "no other replica is in sync" in refusal().message
 
 
-def test_only_an_in_sync_node_gets_the_group(world):
+@pytest.mark.parametrize(
+    ("type_name", "reason"),
+    [
+        ("PostgreSQL Leader", "the replica on NODE3 is out of sync and may lack commits"),
+        ("Generic Application", "NODE3 lacks the last copy of lead"),
+    ],
+)
+def test_only_an_in_sync_node_gets_the_group(world, type_name, reason):
+    world.config = replace(world.config, resources={APP: replace(world.resource(APP), type=type_name)})
     assert code(world, MoveGroup(group=SQL, to=N3, cause=MoveCause.ADMIN, because="a test")) == "not-in-step"
     released(world)
     assert code(world, AssignGroup(group=SQL, epoch=1, to=N3, because="a test")) == "not-in-step"
@@ -128,10 +136,11 @@ def test_only_an_in_sync_node_gets_the_group(world):
         config, config.groups[SQL], MoveCause.NODE_DOWN, resources=resources, hosting=Hosting.of(config), exclude={N1}
     )
     assert choice.node == N2
-    assert "NODE3 lacks the last copy of lead" == dict(choice.rejected)[N3]
+    assert reason == dict(choice.rejected)[N3]
 
 
 def test_another_replica_can_be_forced_while_there_is_no_primary(world):
+    world.report(APP, ResourceState.ONLINE)
     assert code(world, ForcePrimary(resource=APP, node=N3)) == "bad-argument"
     released(world).do(ForcePrimary(resource=APP, node=N3), AssignGroup(group=SQL, epoch=1, to=N3, because="a test"))
     assert world.resource(APP).in_step == (N3,)
@@ -151,7 +160,9 @@ def test_primary_gets_one_answer_however_often_it_was_proposed(world):
 
     world.do(update)
     (answer,) = talk.settled(RequestId("r"), None, world.config)
-    assert answer.command == SyncSetAnswered(resource=APP, ticket=7, nodes=("NODE1", "NODE3"), term=1)
+    assert answer.command == SyncSetAnswered(
+        resource=APP, ticket=7, nodes=("NODE1", "NODE3"), term=1, history=WalHistory()
+    )
     assert talk.pending_updates(world.config) == [] == talk.settled(RequestId("r"), None, world.config)
 
 

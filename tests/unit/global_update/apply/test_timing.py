@@ -13,13 +13,11 @@ from clussvc.global_update.updates import (
     OpenWitness,
     ReportLeaseNeed,
     SetClusterProperties,
-    SetLevel,
     SetWitness,
 )
 from clussvc.membership.adaptive.policy import lease_floor
 from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
 from clussvc.model.settings import LEASE_MS_RANGE, timing_for_lease
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import CREATE_CLUSTER, N1, N2, N3, World, join, three_nodes
 
 
@@ -35,27 +33,23 @@ def need(world: World, node, lease_ms: int, *, shorten: bool = False) -> int:
 
 @pytest.fixture
 def auto() -> World:
-    return three_nodes().do(SetLevel(level=2), setting(TimingProfile="auto"))
+    return three_nodes().do(setting(TimingProfile="auto"))
 
 
 @pytest.mark.parametrize(
     ("text", "shown", "lease_ms"),
     [("VM", "vm", 5_000), ("cloud", "cloud", 30_000), ("1500", "1500ms", 1_500), ("2.5s", "2500ms", 2_500)],
 )
-def test_new_values_need_level_2(text, shown, lease_ms):
-    world = three_nodes()
-    assert "is not one of lan, fast, wan, loopback." in world.send(setting(TimingProfile=text)).refusal.message
-
-    world.do(SetLevel(level=2), setting(TimingProfile=text))
+def test_a_profile_or_a_lease_can_be_set(text, shown, lease_ms):
+    world = three_nodes().do(setting(TimingProfile=text))
 
     assert (shown, lease_ms) == (values_of(world.config, world.config)["TimingProfile"], world.config.timing.lease_ms)
 
 
-@pytest.mark.parametrize(("level", "default"), [(1, "lan"), (2, "auto")])
-def test_the_default_is_the_profile_of_a_new_cluster_at_that_level(level, default):
-    world = three_nodes().do(SetLevel(level=level), setting(TimingProfile="wan"), setting(TimingProfile=None))
+def test_the_default_is_the_profile_of_a_new_cluster():
+    world = three_nodes().do(setting(TimingProfile="wan"), setting(TimingProfile=None))
 
-    assert values_of(world.config, world.config)["TimingProfile"] == default
+    assert values_of(world.config, world.config)["TimingProfile"] == "auto"
 
 
 @pytest.mark.parametrize("text", ["99", "61s", "auto:200", "-500", "1.5", ""])
@@ -74,7 +68,7 @@ def test_derived_times_are_valid_and_never_decrease():
 @pytest.mark.parametrize("created", ["lan", "auto", "cloud"])
 @pytest.mark.parametrize("quorum", [Quorum(), Quorum(kind=QuorumKind.DISK), Quorum(former_hold_ms=700)])
 def test_the_slowest_silence_covers_every_timing_that_was_used(created, quorum):
-    world = World().do(replace(CREATE_CLUSTER, timing_profile=created, level=2))
+    world = World().do(replace(CREATE_CLUSTER, timing_profile=created))
     used = [world.config.timing.profile]
     for text in ("fast", "loopback", "vm", "auto", "wan", "6500", "lan", "cloud", "60s", "fast"):
         used.append(world.do(setting(TimingProfile=text)).config.timing.profile)
@@ -84,7 +78,7 @@ def test_the_slowest_silence_covers_every_timing_that_was_used(created, quorum):
 
 
 def test_a_cluster_that_has_always_been_fast_does_not_allow_for_wan():
-    config = World().do(replace(CREATE_CLUSTER, timing_profile="auto", level=2)).config
+    config = World().do(replace(CREATE_CLUSTER, timing_profile="auto")).config
 
     assert slowest_silence_ms(config.quorum, config.longest_lease_ms) == config.timing.silence_ms()
 
@@ -116,7 +110,6 @@ def test_setting_auto_again_keeps_the_lease_and_a_fixed_profile_ignores_reports(
 
 
 def test_the_maximum_lease_limits_what_the_nodes_need(auto):
-    auto.do(SetLevel(level=3))
     need(auto, N2, 2_000)
 
     assert auto.do(setting(MaximumLease=900)).config.timing.lease_ms == need(auto, N2, 6_000) == 900
@@ -129,7 +122,6 @@ def test_the_maximum_lease_limits_what_the_nodes_need(auto):
 
 @pytest.mark.parametrize(("minimum_ms", "maximum_ms", "least_ms"), [(0, 199, 200), (2_000, 1_000, 2_000)])
 def test_a_maximum_lease_below_the_minimum_is_refused(auto, minimum_ms, maximum_ms, least_ms):
-    auto.do(SetLevel(level=3))
     refusal = set_cluster_properties(auto.config, setting(MinimumLease=minimum_ms, MaximumLease=maximum_ms))
 
     assert f"choose at least {least_ms}" in refusal.message
@@ -154,34 +146,32 @@ def test_disks_and_servers_keep_the_release_budget_of_lan(auto):
 @pytest.mark.parametrize("name", ["PostgreSQL Copy", "PostgreSQL Leader", "MariaDB Replica", "MariaDB Primary"])
 def test_replicated_databases_keep_the_release_budget_of_lan(auto, name):
     """A killed server that is in fsync can take longer than the shortest budget to exit, and would fence its node."""
-    types = World().do(replace(CREATE_CLUSTER, level=3, types=tuple(built_in_declarations()))).config.types
+    types = auto.config.types
     database = replace(next(iter(auto.config.resources.values())), type=name)
 
     assert lease_floor(replace(auto.config, types=types, resources={database.id: database})).lease_ms == 500
 
 
 @pytest.mark.parametrize(
-    ("level", "path", "lease_ms"),
-    [(3, "witness://host", 200), (2, "witness://host", 500), (3, "/share", 500), (3, "s3://bucket", 500), (3, "", 500)],
+    ("path", "lease_ms"),
+    [("witness://host", 200), ("/share", 500), ("s3://bucket", 500), ("", 500)],
 )
-def test_two_nodes_get_the_shortest_lease_only_with_the_witness_daemon_from_level_3(level, path, lease_ms):
-    world = join(World().do(replace(CREATE_CLUSTER, level=level, timing_profile="auto")).up(N1), "NODE2")
+def test_two_nodes_get_the_shortest_lease_only_with_the_witness_daemon(path, lease_ms):
+    world = join(World().do(replace(CREATE_CLUSTER, timing_profile="auto")).up(N1), "NODE2")
     world.do(SetWitness(path=path, token="0" * 16, credential="secret" if "://" in path else ""))
     need(world, N2, 200)
 
     assert need(world, N1, 200, shorten=True) == lease_ms
 
 
-@pytest.mark.parametrize(("level", "stays_open"), [(1, False), (2, True)])
-def test_a_change_of_the_timing_leaves_an_open_witness_open(level, stays_open):
-    world = join(World().do(replace(CREATE_CLUSTER, level=level)).up(N1), "NODE2")
+def test_a_change_of_the_timing_leaves_an_open_witness_open():
+    world = join(World().do(CREATE_CLUSTER).up(N1), "NODE2")
     world.do(SetWitness(path="/share", token="0" * 16))
     world.do(OpenWitness(voters_version=world.config.voters_version))
 
-    assert world.do(setting(TimingProfile="wan"), setting(TimingProfile="lan")).config.witness_open == stays_open
-    if stays_open:
-        world.do(CloseWitness(voters_version=world.config.voters_version), setting(TimingProfile="wan"))
-        assert not world.config.witness_open
+    assert world.do(setting(TimingProfile="wan"), setting(TimingProfile="lan")).config.witness_open
+    world.do(CloseWitness(voters_version=world.config.voters_version), setting(TimingProfile="wan"))
+    assert not world.config.witness_open
 
 
 def timing_problems(timing) -> tuple[str, ...]:

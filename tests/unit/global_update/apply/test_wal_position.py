@@ -9,13 +9,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.codec import decode_config, encode_config
-from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, SetLevel
-from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetRequested
-from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
+from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus
+from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.states import ResourceState
-from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
 from tests.unit.global_update.apply.test_sync_set import code, released, sync_set_update, world  # noqa: F401
 from tests.unit.global_update.world import APP, N1, N2, N3, SQL
 
@@ -28,7 +25,7 @@ def report(position=AT, term=1):
 
 @pytest.fixture
 def recorded(world):
-    return world.do(SetLevel(level=2), report())
+    return world.do(report())
 
 
 def put(world, state, *, wanted):
@@ -45,17 +42,6 @@ def test_the_position_only_advances_within_the_current_term(recorded):
     assert recorded.config == decode_config(encode_config(recorded.config))
 
 
-def test_level_1_gets_the_replica_status_without_the_position(world):
-    talk, standings = SyncSetProposals(N1), (ReplicaStatus(node="NODE1", fitness=1),)
-    talk.add_status(ReplicaStatusReported(resource=APP, standings=standings, position=AT, term=1))
-    talk.add_request("default", SyncSetRequested(resource=APP, epoch=1, ticket=1, term=1, nodes=("NODE1",), timeline=4))
-
-    updates = [*talk.status_updates(world.config), *(update for _, update, _ in talk.pending_updates(world.config))]
-
-    assert [True, True] == [allowed_at_level(world.config, each) for each in updates]
-    assert not allowed_at_level(world.config, report())
-
-
 @pytest.mark.parametrize(
     ("node", "state", "wanted"),
     [(N1, ResourceState.FAILED, True), (N1, ResourceState.ONLINE_PENDING, True), (N3, ResourceState.OFFLINE, False)],
@@ -65,7 +51,7 @@ def test_forcing_drops_the_position_permanently(recorded, node, state, wanted):
 
     recorded.do(ForcePrimary(resource=APP, node=node), report(replace(AT, offset=9_000)))
 
-    assert WalHistory(allotted=3, started=3) == recorded.resource(APP).history
+    assert WalHistory(allotted=3, started=3, forced=True) == recorded.resource(APP).history
     move = recorded.config.groups[SQL].move
     assert node == (move.to if move else N1)
 

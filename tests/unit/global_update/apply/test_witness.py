@@ -8,7 +8,6 @@ from clussvc.global_update.updates import (
     CloseWitness,
     DropVote,
     OpenWitness,
-    SetClusterProperties,
     SetQuorum,
     SetVoter,
     SetWitness,
@@ -98,11 +97,6 @@ def test_closing_increments_the_voters_version(two: World) -> None:
     )
     assert refused(two, CloseWitness(voters_version=version + 1)) == "stale"
     two.do(SetVoter(node=N3, voter=True, voters_version=version + 1))
-
-
-def test_timing_change_closes_the_witness(two: World) -> None:
-    opened(two).do(SetClusterProperties(common={"TimingProfile": "wan"}))
-    assert not now(two).witness_open
 
 
 def test_quorum_model_cannot_change_while_there_is_a_witness(two: World) -> None:

@@ -6,10 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.result import with_resources
 from clussvc.groups.planning.rolling_restart import restart_steps
-from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
+from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import ResourceState
 from tests.unit.groups.test_promotion import world_of
 
@@ -19,7 +18,7 @@ from tests.unit.groups.test_promotion import world_of
     [
         ("streams timeline 4, with no lag", True),
         (f"{NOT_STREAMING}, 8 bytes", False),
-        (NOT_CAUGHT_UP.at_level(2), False),
+        (NOT_CAUGHT_UP, False),
     ],
 )
 def test_a_replica_is_connected_only_if_the_current_primary_reports_it(status: str, connected: bool) -> None:

@@ -45,7 +45,7 @@ class Successor:
     def assign(self, owner, state=ResourceState.ONLINE):
         self.epoch += 1
         config = cluster(replace(group("WEB", owner), epoch=self.epoch), replace(IP, state=state))
-        self._worker._config = replace(config, level=2)  # update_config would start the thread.
+        self._worker._config = config  # update_config would start the thread.
 
     def step(self):
         self._worker._step()

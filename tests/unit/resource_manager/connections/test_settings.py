@@ -17,9 +17,8 @@ IP = replace(resource("ip", "WEB"), type="IP Address", private=VALUES, state=Res
 SERVER = resource("server", "WEB", depends_on=("ip",))
 
 
-def config(*resources, level=2, **of_group):
-    without_types = replace(cluster(replace(group("WEB", 1), **of_group), *resources), level=level)
-    return with_types(without_types, built_in_declarations())
+def config(*resources, **of_group):
+    return with_types(cluster(replace(group("WEB", 1), **of_group), *resources), built_in_declarations())
 
 
 def test_an_address_serves_once_its_server_is_online():
@@ -39,17 +38,14 @@ def test_the_address_of_a_released_group_is_not_online():
 
 
 def test_other_addresses_are_not_tracked():
-    assert not tracked_addresses(config(IP, level=1))
     assert not tracked_addresses(config(IP, group_type=PARALLEL_TYPE))
     assert not tracked_addresses(config(replace(IP, private={**VALUES, "ResetConnections": 0})))
     assert not tracked_addresses(config(replace(IP, private={"ResetConnections": 1})))
 
 
-def test_the_property_is_refused_below_level_2_and_doubtful_in_a_parallel_group():
-    (old,) = mistakes_of(config(IP, level=1), IP, ["ResetConnections"])
+def test_the_property_is_doubtful_in_a_parallel_group():
     (parallel,) = mistakes_of(config(IP, group_type=PARALLEL_TYPE), IP, ["ResetConnections"])
 
-    assert old.certain and "functional level 2" in old.reason
     assert not parallel.certain and "parallel group" in parallel.reason
     assert not list(mistakes_of(config(IP), IP, ["ResetConnections"]))
 

@@ -1,29 +1,30 @@
-"""Resource types of functional level 0, whose configuration stores no type declarations.
+"""The resource types and checks of functional level 0, whose configuration stores no type declarations.
 
-Release 0.1.0 has these types compiled in, and its nodes apply updates with them. This table therefore never changes,
-whatever the types declare today. It can be removed together with level 0.
+Release 0.1.0 had these types compiled in. They have no claims, because it let two IP Address resources have one
+address. Only the virtual addresses of Network Load Balancing had to be unique.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from ipaddress import ip_address
 from typing import Final
 
-from clussvc.compat.refusals import released_text
+from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.reports import Report, bad_property, claimed_twice
 from clussvc.model.resources.resource_type import (
     DWORD_MAX,
-    ExclusiveClaim,
     PropertyInfo,
     RegisteredType,
     TypeDeclaration,
-    check_kinds,
     complete_private,
     missing_values,
 )
 from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
-from clussvc.nlb.config.properties import read_properties
+from clussvc.nlb.config.properties import claimed_addresses, read_properties
+from clussvc.nlb.mac import Address
 from clussvc.resource_manager.value_rules import check_absolute, check_ip_address, check_service
 
 
@@ -53,30 +54,29 @@ def _parameter(name: str, maximum: int = DWORD_MAX, minimum: int = 0) -> Propert
 _TYPES: Final = (
     TypeDeclaration(
         name="Generic Application",
-        description="A program that runs until it is stopped. Its exit is a failure, detected at once.",
+        description="",
         private=(*_required("CommandLine"), _text("CurrentDirectory", "/")),
     ),
     TypeDeclaration(
         name="Generic Script",
-        description="A Python file of functions (open, online, offline, terminate, looks_alive, is_alive, close).",
+        description="",
         private=_required("ScriptFilepath"),
         extensible=True,
     ),
     TypeDeclaration(
         name="Generic Service",
-        description="A system service: a systemd unit, or an init script where systemd does not run.",
+        description="",
         private=(*_required("ServiceName"), _text("StartupParameters"), _text("InitScriptFolder", "/etc/init.d")),
     ),
     TypeDeclaration(
         name="IP Address",
-        description="An IPv4 address that moves with its group.",
+        description="",
         private=(*_required("Address", "SubnetMask"), _text("Network"), _number("DuplicateCheck", 1, 1)),
         resource_class="Network",
-        claims=(ExclusiveClaim(kind="address", properties=("Address",)),),
     ),
     TypeDeclaration(
         name=BALANCING,
-        description="Distributes the clients of virtual addresses among all nodes on which it is online.",
+        description="",
         private=(
             *_required("ClusterIPAddress"),
             _parameter("ClusterNetworkMask"),
@@ -105,9 +105,6 @@ _TYPES: Final = (
         ),
         resource_class="Network",
         is_alive_interval_ms=30_000,
-        claims=(
-            ExclusiveClaim(kind="address", properties=("ClusterIPAddress", "VirtualIPAddresses"), everywhere=True),
-        ),
     ),
 )
 
@@ -121,11 +118,40 @@ _RULES: Final[Mapping[str, Callable[[Mapping[str, PropertyValue]], tuple[str, ..
     "Generic Script": lambda values: check_absolute(values, "ScriptFilepath"),
     "Generic Service": check_service,
     "IP Address": lambda values: check_ip_address(values, prefix_max=31),
-    BALANCING: lambda values: tuple(released_text(problem).rstrip(".") for problem in read_properties(values)[1]),
+    BALANCING: lambda values: tuple(read_properties(values)[1]),
 }
 
 
-def check_level0(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """Validate private properties by the rules of level 0. Returns one sentence per problem."""
-    problems = (*check_kinds(info, values), *missing_values(info, values))
-    return problems or _RULES[info.name](complete_private(info, values))
+def check_values(config: Config, resource: Resource) -> Report | None:
+    """Return the refusal for private properties that were just set. Incomplete ones are checked only for addresses."""
+    info = LEVEL0_TYPES[resource.type.casefold()].declaration
+    is_complete = not missing_values(info, resource.private)
+    problems = _RULES[info.name](complete_private(info, resource.private)) if is_complete else ()
+    if problems:
+        return bad_property(f"resource {resource.name!r}", ", ".join(resource.private)[:255], "; ".join(problems))
+    for addresses, owner in _rivals(config, resource):
+        if both := _addresses(resource) & addresses - {None}:
+            return claimed_twice(resource.name, "address", min(map(str, both)), owner, shared=True)
+    return None
+
+
+def _rivals(config: Config, resource: Resource) -> Iterator[tuple[set[Address | None], str]]:
+    """Yield the addresses that the resource may not have, each set with its owner."""
+    for other in config.resources.values():
+        if BALANCING in (resource.type, other.type) and other.id != resource.id and other.instance_of is None:
+            yield _addresses(other), f"resource {other.name!r}"
+    for node in config.nodes.values() if resource.type == BALANCING else ():
+        yield set(map(_parse_address, node.addresses)), f"node {node.name}"
+
+
+def _addresses(resource: Resource) -> set[Address | None]:
+    if resource.type == "IP Address":
+        return {_parse_address(str(resource.private.get("Address", "")).strip())}
+    return set(claimed_addresses(resource.private)) if resource.type == BALANCING else set()
+
+
+def _parse_address(text: str) -> Address | None:
+    try:
+        return ip_address(text.partition("%")[0])
+    except ValueError:
+        return None
