@@ -10,7 +10,6 @@ from clussvc.model.resources.traits import Capability
 from clussvc.nlb.balancers import has_balancer
 from clussvc.resource_manager.known_types import is_disk, type_of
 
-AUTONOMY_LEVEL: Final = 4
 AUTOMATIC: Final = "auto"
 REQUIRED: Final = "1"
 NOT_REQUIRED: Final = "0"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import with_resources
@@ -11,8 +10,6 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.known_types import type_of
-
-REPLACED_LEVEL: Final = 4
 
 
 def with_replaced_values(before: Config, after: Config, resource: Resource) -> Config:

@@ -25,8 +25,6 @@ LEVEL_MIN: Final = 4
 LEVEL_MAX: Final = 5
 """The newest level that this release supports."""
 
-MULTIPATH_LEVEL: Final = 2
-"""From this level on, multipath devices get persistent reservations. Earlier releases could not take them over."""
 
 FORMAT_OF_LEVEL: Final = {4: 16, 5: 17}
 """The newest format version of Raft log entries at each level."""

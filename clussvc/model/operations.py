@@ -13,8 +13,6 @@ from typing import Final
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.win32 import Win32
 
-OPERATIONS_LEVEL: Final = 3
-"""The functional level from which the service runs operations. Below it, the client does."""
 RUNNING_MAX: Final = 16
 FINISHED_KEPT: Final = 20
 CANCELLED: Final = "operation-cancelled"

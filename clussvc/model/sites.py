@@ -10,8 +10,6 @@ from clussvc.model.ids import NodeId
 
 SITE = "Site"
 """The name of the common node property, and of the private one that earlier releases offered."""
-SITES_LEVEL = 2
-"""The functional level from which sites affect placement and quorum."""
 
 
 def site_of(node: Node) -> str:

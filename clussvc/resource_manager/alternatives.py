@@ -18,7 +18,6 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.states import ResourceState
 from clussvc.resource_manager.dependency import blocked_by, is_optional
 
-LEVEL: Final = 2
 IDLE_DETAIL: Final = "it is an alternative for other nodes"
 """The detail with which the owner reports an idle resource as Offline."""
 

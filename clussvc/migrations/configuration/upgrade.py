@@ -83,9 +83,7 @@ def _abandon_operations(config: Config) -> Accepted:
         if operation.kind.startswith(INCOMPATIBLE_OPERATIONS):
             progress = abandoned_progress(config, operation, "the cluster was upgraded from a release that is too old")
             update = SaveOperation(number=operation.number, version=operation.version, progress=progress)
-            # The conversion reads no clock, and a point of no return must not keep a cancelled operation alive.
-            uncancelled = (replace(one, cancelled_by="") if one is operation else one for one in config.operations)
-            result = save_operation(replace(config, operations=tuple(uncancelled)), update, operation.started_ms)
+            result = save_operation(config, update, operation.started_ms)  # The conversion reads no clock.
             assert isinstance(result, Accepted), result
             config = result.config
             records += result.records

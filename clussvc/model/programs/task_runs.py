@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from clussvc.model.config import Resource
 
 TASK_TYPE: Final = "Scheduled Task"
-TASK_LEVEL: Final = 4
 LAST_RUN: Final = "LastRun"
 RUNS: Final = "State.TaskRuns"
 RUN_REQUEST: Final = "State.RunRequest"

@@ -13,8 +13,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 
-ADDRESS_LEVEL: Final = 4
-"""Nodes of earlier releases do not listen at the address."""
 ADDRESS_RESOURCE: Final = "Cluster IP Address"
 """Further addresses, as for other subnets, have names that begin like this."""
 NAME_RESOURCE: Final = "Cluster Name"

@@ -31,7 +31,6 @@ FAILED_ATTEMPT: Final = "(failed attempt)"
 """The code of a note that the last attempt of a check has failed, which does not fail the check yet. A rollout waits
 for the next attempts, and nothing else shows it.
 """
-FAILED_ATTEMPT_LEVEL: Final = 3
 RELOAD_DUE: Final = "(reload due)"
 """The code of a note that a resource has not carried out a requested reload yet. The request sets it from
 RELOAD_DUE_LEVEL on, and the monitor clears it after a success. Only the wait for the reload shows it.

@@ -8,7 +8,6 @@ from typing import Final
 
 from clussvc.model.config import Node
 
-ATTRIBUTES_LEVEL: Final = 2
 ATTRIBUTES_MAX: Final = 256
 """The number of attributes of one node with the same lifetime."""
 NAME_LENGTH_MAX: Final = 128

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-STARTS_LEVEL: Final = 4
 MEASURED_DELAY: Final = -2
 """The stored value of ``FailoverDelay=measured``."""
 

@@ -8,7 +8,6 @@ from typing import Final
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
 
-STOPS_LEVEL: Final = 3
 KILLS_MAX: Final = 50
 """How many kills the configuration keeps for the commands that are waiting. The event history has all of them."""
 

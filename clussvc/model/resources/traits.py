@@ -8,8 +8,6 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final, Literal
 
-TRAITS_LEVEL: Final = 3
-
 ADDRESS_KIND: Final = "IP Address"
 """What a resource requests to get any provider with an ``Address``, whatever its type. A type with a claim on an
 address that one node has at a time is such a provider without ``stands_for``.

@@ -4,4 +4,3 @@ from typing import Final
 
 DEPLOY_ROLE: Final = "deploy"
 """The stored role of a deploy token and of its operations. A release that does not know it grants nothing."""
-DEPLOY_TOKEN_LEVEL: Final = 4

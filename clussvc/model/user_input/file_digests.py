@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final
+from typing import Any
 
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES
-
-FILES_LEVEL: Final = 3
-"""The functional level from which the nodes know configuration files."""
 
 
 def with_digests(values: Mapping[str, Any]) -> dict[str, Any]:

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.known_settings import SettingProblem
 from clussvc.resource_manager.known_types import has_capability
-
-LEVEL: Final = 2
-"""Nodes of earlier releases know neither the property nor the messages that carry the lists of connections."""
 
 
 def resets_connections(config: Config, resource: Resource) -> bool:

@@ -11,9 +11,11 @@ from clussvc.configdb.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.stored_log import read_stored_log
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
+from clussvc.model.levels import LEVEL_MIN
+from clussvc.model.operations import running
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
 from clussvc.resources.types.catalogue import built_in_declarations
-from tests.stored_data.cases import all_cases
+from tests.stored_data.cases import all_cases, case_named
 from tests.stored_data.comparison import config_differences
 from tests.stored_data.machine import node_file
 from tests.stored_data.simulated.test_replay import differences, without_wording
@@ -42,7 +44,19 @@ def test_the_replay_equals_the_database(case, tmp_path):
 
     assert differences(without_wording(saved), without_wording(config)) == []
     assert identities(events) == identities((entry.cursor, entry.record) for entry in history)
-    assert config_differences(case, upgrade(config, built_in_declarations()).config) == []
+    if config.level < LEVEL_MIN:
+        assert config_differences(case, upgrade(config, built_in_declarations()).config) == []
+
+
+def test_a_running_deployment_of_0_4_0_is_abandoned(tmp_path):
+    case_named("0.4.0/raft-operation").unpack(tmp_path)
+    with contextlib.closing(SqliteConfigStore(node_file(tmp_path, 1).database)) as store:
+        saved = store.load()[1]
+
+    config = upgrade(saved, built_in_declarations()).config
+
+    assert [operation.kind for operation in running(saved.operations)] != [] == running(config.operations)
+    assert "WORKERS" in config.operations[-1].progress.left_behind
 
 
 def identities(events):

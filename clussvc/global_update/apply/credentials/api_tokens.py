@@ -13,7 +13,6 @@ from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.win32 import Win32
 
 API_TOKENS_MAX: Final = 500
-FORGETTING_LEVEL: Final = 4
 
 
 def create_api_token(config: Config, update: CreateApiToken, at_ms: int) -> Result:

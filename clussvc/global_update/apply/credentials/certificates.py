@@ -21,7 +21,6 @@ from clussvc.model.reports import Severity, bad_argument, credential_limit_reach
 
 CERTIFICATES_MAX: Final = 2_000
 """The maximum number of certificates. The same number of revoked names may be stored in addition."""
-FORGETTING_LEVEL: Final = 4
 
 
 def is_revoked(config: Config, name: str, key: str) -> bool:
