@@ -19,6 +19,7 @@ from clussvc.comms.key_ring import HISTORY_FILES
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.messages import Flag, Message
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.setup import age
@@ -102,8 +103,7 @@ def read_backup(path: Path, passphrase: str | None = None) -> Backup:
 
 
 def _supported(config: Config) -> Config:
-    """Convert the configuration of an earlier release. A node that is recovered from it has no older peers."""
-    return upgrade(config, built_in_declarations()).config
+    return config if config.level >= LEVEL_MIN else upgrade(config, built_in_declarations()).config
 
 
 def _incomplete(path: Path, error: Exception) -> ClusterError:
