@@ -51,6 +51,7 @@ from typing import NamedTuple
 
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.settings import Timing
 from clussvc.model.states import HealthFault, NodePhase
 
@@ -133,7 +134,7 @@ class Heartbeat:
     level: int = 0
     """The highest functional level that the sender's release supports; see :mod:`clussvc.model.levels`.
 
-    It is at most ``LEVEL_IN_FLAGS_MAX`` until the sender has heard all its peers. A last will announces 0.
+    Release 0.5.0 announces ``LEVEL_IN_FLAGS_MAX`` until it has heard all its peers. A last will announces 0.
     """
     notes: tuple[PeerNote, ...] = ()
 
@@ -141,7 +142,8 @@ class Heartbeat:
         """Return False if the heartbeat proves that the sender's release does not support this functional level."""
         if self.level >= level:
             return True
-        return self.level == LEVEL_IN_FLAGS_MAX and not all(report.seq for report in self.reports)
+        is_understated = self.level == LEVEL_IN_FLAGS_MAX and not all(report.seq for report in self.reports)
+        return is_understated and level <= LEVEL_MIN
 
     def receives(self, node: NodeId, within_ms: int) -> bool:
         """Return whether the sender reports a heartbeat from ``node`` that is at most this old."""

@@ -205,18 +205,6 @@ level_in_flags(const struct hb_core *core)
     return core->level < HB_LEVEL_IN_FLAGS_MAX ? core->level : HB_LEVEL_IN_FLAGS_MAX;
 }
 
-/* The part of the level that the flags cannot hold, or 0 while some peer might drop a heartbeat that has it. */
-static int
-level_excess(const struct hb_core *core)
-{
-    for (size_t number = 0; number < core->peer_count; number++) {
-        const struct hb_peer *peer = &core->peers[number];
-        if (peer->known && (!peer->ever_heard || peer->level < HB_EXCESS_LEVEL))
-            return 0;
-    }
-    return core->level - level_in_flags(core);
-}
-
 /* Writes everything before the peer reports, except their count. */
 static uint8_t *
 put_head(const struct hb_core *core, const struct hb_content *content, uint64_t seq, uint8_t flags, uint8_t *at)
@@ -260,7 +248,7 @@ put_notes(const struct hb_core *core, uint8_t *at, size_t *count)
 static bool
 takes_short(const struct hb_core *core, const struct hb_peer *peer)
 {
-    return peer->known && peer->ever_heard && peer->level >= HB_SHORT_LEVEL && peer->digest == core->digest;
+    return peer->known && peer->ever_heard && peer->digest == core->digest;
 }
 
 /* Writes the part of the short form that is the same for all peers. `full` is the full form. */
@@ -316,7 +304,7 @@ hb_compose(struct hb_core *core, int64_t now_ms, uint8_t out[HB_DATAGRAM_BYTES_M
     uint8_t flags = (uint8_t)((core->probe ? HB_FLAG_PROBE : 0) | (now_ms < core->grants_until_ms ? HB_FLAG_GRANTS : 0) |
                               level_in_flags(core) << HB_LEVEL_SHIFT);
     uint8_t *at = put_head(core, &core->content, core->seq, flags, out);
-    out[HB_HEADER_BYTES] |= (uint8_t)(level_excess(core) << HB_LEVEL_EXCESS_SHIFT);
+    out[HB_HEADER_BYTES] |= (uint8_t)((core->level - level_in_flags(core)) << HB_LEVEL_EXCESS_SHIFT);
     uint8_t *count_at = at++;
     size_t count = 0;
     for (size_t number = 0; number < core->peer_count; number++) {
@@ -328,7 +316,7 @@ hb_compose(struct hb_core *core, int64_t now_ms, uint8_t out[HB_DATAGRAM_BYTES_M
     }
     at = put_notes(core, at, &count);
     *count_at = (uint8_t)count;
-    if (core->known_count >= core->short_peers && core->level >= HB_SHORT_LEVEL)
+    if (core->known_count >= core->short_peers)
         prepare_short(core, out, now_ms);
     core->probe = false;
     siphash128(core->key, out, (size_t)(at - out), at);
@@ -581,7 +569,6 @@ hb_receive(struct hb_core *core, const uint8_t *data, size_t length, int64_t rec
     peer->seq = seq;
     if (lives) {
         peer->ever_heard = true;
-        peer->level = read_level(data);
         peer->digest = read_digest(peer->node, hearings, count);
         peer->networks = came_by;
         if (received_ms > peer->quiet_from_ms)

@@ -15,8 +15,7 @@
  * clussvc/comms/heartbeats.py. Bits 6 and 7 are the highest functional level that the sender's release supports. A
  * release ignores bits that it does not know.
  *
- * Levels above 3 set both bits and put the excess into bits 3 to 7 of `phase`. Releases before 0.3.0 drop such a
- * heartbeat as malformed, so a node announces level 3 until every peer has announced at least HB_EXCESS_LEVEL.
+ * Levels above 3 set both bits and put the excess into bits 3 to 7 of `phase`.
  *
  * A report has only the low 32 bits of a boot and of a sequence number. The node that it is about takes them for its
  * newest heartbeat with those bits, unless the reported silence is so long that they may be from an earlier wrap. It
@@ -32,11 +31,11 @@
  *
  * The summary stands for all other nodes. Its node is 0, its boot is a digest of the nodes that the sender tracks
  * (itself included), its sequence number is 1, and its silent_ms is the most that any of those nodes has been silent.
- * A peer gets short heartbeats only while its own newest heartbeat has the same digest and at least HB_SHORT_LEVEL.
+ * A peer gets short heartbeats only while its own newest heartbeat has the same digest.
  *
  * A *note* is a report whose node is HB_NOTE_NODE. Its boot holds a node (low half) and flags about it, and its sequence
- * number holds an incarnation; see clussvc/membership/heartbeat.py. Releases before 0.4.0 take it for a report on an
- * unknown node. Notes come after the other reports, but before the summary.
+ * number holds an incarnation; see clussvc/membership/heartbeat.py.
+ * Notes come after the other reports, but before the summary.
  *
  * Invariants:
  * - While a note on a peer has HB_NOTE_WITHHELD, its heartbeats are queued, but the report on it is as if they were lost.
@@ -57,7 +56,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define HB_NODES_MAX 255     /* Peers of one node. Releases before 0.3.0 accept 64. */
+#define HB_NODES_MAX 255     /* Peers of one node. */
 #define HB_PEERS_MAX 256     /* Current and the latest former nodes, whose sequence numbers are kept against replay. */
 #define HB_NETWORKS_MAX 8    /* Addresses per node. */
 #define HB_SENT_MAX 256      /* Remembered send times; 5 s at the fastest profile. */
@@ -73,7 +72,6 @@
 #define HB_DATAGRAM_BYTES_MAX (HB_HEADER_BYTES + HB_CONTENT_BYTES + HB_NODES_MAX * HB_HEARING_BYTES + HB_TAG_BYTES)
 
 #define HB_SHORT_PEERS 15 /* The number of peers from which heartbeats are short, unless the caller sets another. */
-#define HB_SHORT_LEVEL 2  /* A release that supports this functional level understands short heartbeats. */
 #define HB_SUMMARY_NODE 0
 #define HB_NOTE_NODE 0xFFFF
 #define HB_NOTES_MAX 32
@@ -89,7 +87,6 @@
 #define HB_LEVEL_IN_FLAGS_MAX 3
 #define HB_PHASE_MASK 7
 #define HB_LEVEL_EXCESS_SHIFT 3 /* Position of the level's excess in the phase byte. */
-#define HB_EXCESS_LEVEL 2       /* A release that supports this functional level understands the excess. */
 #define HB_LEVEL_MAX (HB_LEVEL_IN_FLAGS_MAX + 31)
 
 /* The result of receiving a datagram. The names are in hb_outcome_names. */
@@ -133,7 +130,6 @@ struct hb_peer {
     bool ever_heard;
     uint8_t networks; /* The local addresses at which its newest heartbeat arrived by multicast. */
     uint8_t covered;  /* The same for our newest heartbeat at its addresses, as it reports. */
-    uint8_t level;    /* From its newest heartbeat, like the digest. */
     uint32_t digest;  /* Of the nodes that it tracks. */
     uint64_t boot, seq;
     uint64_t reported_boot, reported_seq; /* Its newest heartbeat that we acknowledge. */

@@ -74,7 +74,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     hb_set_peers(core, nodes, 3, now_ms);
     core->seq = size && data[size - 1] & 1 ? UINT32_MAX - 4 : 0;
     sender->seq = size && data[size - 1] & 2 ? UINT32_MAX - 4 : 0;
-    core->level = sender->level = HB_SHORT_LEVEL;
+    core->level = sender->level = HB_LEVEL_MAX;
     core->short_peers = sender->short_peers = 3;
     core->short_silence_ms = size & 1 ? 150 : 15000;
     datagrams = taken = 0;

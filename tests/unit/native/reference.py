@@ -39,7 +39,6 @@ class Peer:
     reported: tuple[int, int] = (0, 0)
     quiet_from_ms: int = 0
     networks: int = 0
-    level: int = 0
 
 
 @dataclass
@@ -81,8 +80,7 @@ class ReferenceHeartbeats:
         known = {node: peer for node, peer in self.peers.items() if peer.known}
         data = HEADER.pack(b"CLHB", 2, 0, self.node, self.boot, incarnation, self.seq)
         count = len(known) + len(self.notes)
-        is_understood = all(peer.ever_heard and peer.level >= 2 for peer in known.values())
-        excess = max(self.level - 3, 0) if is_understood else 0
+        excess = max(self.level - 3, 0)
         data += CONTENT.pack(phase | excess << 3, flags, attempt, index, voters_version, count)
         for node, peer in known.items():
             boot, seq = peer.reported if peer.ever_heard else (0, 0)
@@ -136,7 +134,6 @@ class ReferenceHeartbeats:
         peer.reported = peer.reported if withheld else (boot, seq)
         if phase != STOPPED:
             peer.ever_heard, peer.networks = True, came_by
-            peer.level = level
             peer.quiet_from_ms = peer.quiet_from_ms if withheld else max(peer.quiet_from_ms, now_ms)
         heard = tuple(report[:4] for report in hearings if report[0] != NOTE)
         self.taken.append(

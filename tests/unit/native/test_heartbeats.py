@@ -359,20 +359,12 @@ def test_sixty_four_nodes_fit_into_one_packet() -> None:
         native.set_peers(tuple(range(2, 258)), 2)
 
 
-def test_a_level_above_3_is_announced_only_while_every_peer_can_read_it() -> None:
-    sender = heartbeats(1, level=4)
+def test_a_level_above_3_is_announced_although_a_peer_is_silent() -> None:
+    sender = heartbeats(1, level=5)
     receiver = heartbeats(2, peers=(1, 3), level=4)
     vouch(sender)
     vouch(receiver)
-    sender.receive(receiver.compose(0), 0)
 
-    def announced() -> int:
-        receiver.receive(sender.compose(0), 0)
-        return receiver.take()[-1][11]
+    receiver.receive(sender.compose(0), 0)
 
-    assert announced() == 3, "the release of node 3 is unknown"
-    for boot, (level, expected) in enumerate([(0, 3), (2, 4), (1, 3), (4, 4)], start=1):
-        third = heartbeats(3, boot=boot, peers=(1, 2), level=level)
-        vouch(third)
-        sender.receive(third.compose(0), 1_000 * boot)
-        assert announced() == expected
+    assert receiver.take()[-1][11] == 5

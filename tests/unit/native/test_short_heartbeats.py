@@ -12,11 +12,11 @@ from clussvc.native import Heartbeats
 from tests.unit.native.test_heartbeats import heartbeats, vouch
 
 
-def cluster(size: int, *, old: tuple[int, ...] = ()) -> dict[int, Heartbeats]:
-    """Return the nodes of a cluster. The ``old`` ones announce the level of release 0.2.0."""
+def cluster(size: int) -> dict[int, Heartbeats]:
+    """Return the nodes of a cluster."""
     nodes = range(1, size + 1)
     made = {
-        node: heartbeats(node, peers=tuple(each for each in nodes if each != node), level=1 if node in old else 2)
+        node: heartbeats(node, peers=tuple(each for each in nodes if each != node))
         for node in nodes
     }
     for each in made.values():
@@ -61,13 +61,13 @@ def test_acknowledges_the_receiver_and_reports_every_long_silence() -> None:
     assert not received.heartbeat.receives(NodeId(3), 149)
 
 
-def test_older_releases_and_nodes_with_other_peers_get_the_full_form() -> None:
-    nodes = cluster(20, old=(3,))
+def test_silent_nodes_and_nodes_with_other_peers_get_the_full_form() -> None:
+    nodes = cluster(20)
     nodes[4].set_peers((1, 2, 3), 0)
     report_to_first(nodes, 10, silent=(5,))
     nodes[1].compose(20)
 
-    assert [node for node in range(2, 21) if not nodes[1].compose_short(node)] == [3, 4, 5]
+    assert [node for node in range(2, 21) if not nodes[1].compose_short(node)] == [4, 5]
 
 
 def test_summary_says_nothing_about_a_node_that_the_sender_does_not_track() -> None:
