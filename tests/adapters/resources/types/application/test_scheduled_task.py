@@ -64,10 +64,14 @@ class Task:
         return len(self.file.read_text().split())
 
 
+def next_last_run(driver):
+    return driver.wait(PropertyChanged, lambda each: each.name == "LastRun").value
+
+
 def test_a_run_starts_only_after_it_is_recorded(driver, tmp_path):
     task = Task(driver, tmp_path, "exit 3", Schedule="every 1s")
     task.notes("not yet", "begun", "failed", "begun", "failed")
-    assert "begun" in driver.wait(PropertyChanged).value
+    assert "begun" in next_last_run(driver)
     task.stop()
     assert task.runs == 2
 
@@ -76,7 +80,7 @@ def test_a_missed_run_can_be_skipped(driver, tmp_path):
     """The first run is then at the next scheduled time."""
     before_s = datetime.now().timestamp()
     Task(driver, tmp_path, Schedule="every 2s", IfMissed="skip", LastRun=LONG_AGO)
-    begun = datetime.fromisoformat(driver.wait(PropertyChanged).value.split()[0])
+    begun = datetime.fromisoformat(next_last_run(driver).split()[0])
     assert begun.timestamp() // 2 > before_s // 2
 
 
