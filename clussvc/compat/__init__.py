@@ -1,1 +1,1 @@
-"""What others froze: the sentences, stored facts and rules of earlier releases, and the error numbers of Windows."""
+"""Readers of facts that are stored or sent only as sentences."""

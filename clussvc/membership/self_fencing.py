@@ -8,7 +8,6 @@ from typing import Final
 
 from clussvc.model.config import Config, failover_delay_ms
 
-SELF_FENCING_LEVEL: Final = 4
 SELF_FENCING_TOPIC: Final = "self-fence"
 
 METHODS_OF_SETTING: Final[Mapping[str, tuple[str, ...]]] = {

@@ -55,16 +55,13 @@ def whole_disk(device: str, system: Path = _SYSTEM) -> str:
     return f"/dev/{directory.name.replace('!', '/')}"
 
 
-def reports_reservations(device: str, *, multipath: bool = True) -> bool | None:
-    """Return whether the underlying disk reports its registrants, or None if there is no such device. Writes nothing.
-
-    Without ``multipath``, a multipath device counts as having none.
-    """
+def reports_reservations(device: str) -> bool | None:
+    """Return whether the underlying disk reports its registrants, or None if the device is missing. Writes nothing."""
     try:
         if not stat.S_ISBLK(os.stat(device).st_mode):
             return None
         if found := maps.whole_map(device):
-            return multipath and found.is_scsi() and _map_reports_reservations(found)
+            return found.is_scsi() and _map_reports_reservations(found)
         if not (disk := whole_disk(device)):
             return False
         with _opened(disk) as kernel:
