@@ -8,11 +8,13 @@ from tests.simulation.world import World
 pytestmark = pytest.mark.suite("unit")
 
 
-def test_a_downgraded_node_stays_out_until_it_is_upgraded():
+@pytest.mark.parametrize("down_ms", [0, 5_000], ids=["restarted", "returns later"])
+def test_a_downgraded_node_stays_out_until_it_is_upgraded(down_ms):
     with World(nodes=3) as world:
         world.form()
         group, node = online(world, "n3"), world.node("n3").id
         world.crash("n3")
+        world.run_for(down_ms)
         world.older.add(node)
         world.start("n3")
         world.run_for(15_000)

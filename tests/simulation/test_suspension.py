@@ -4,7 +4,6 @@ import re
 
 import pytest
 
-from clussvc.core.resources import LocalResources
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.global_update.apply import suspension
 from clussvc.global_update.apply.entry import apply
@@ -283,7 +282,7 @@ def test_a_paused_owner_reports_an_overlap_only_if_the_group_was_reassigned():
 OVERLAP_MUTATIONS = {
     "no release is late": (OverlapTracker, "released", lambda *_: None),
     "every late release is an overlap": (OverlapTracker, "_was_reassigned", lambda *_: True),
-    "overlaps are not reported": (LocalResources, "_queue_overlaps", lambda *_: None),
+    "overlaps are not reported": (OverlapTracker, "take", lambda tracker, config: []),
     "a report adds no event": (suspension, "report_overlaps", lambda config, _: Accepted(config=config, records=())),
 }
 

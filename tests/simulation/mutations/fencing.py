@@ -128,7 +128,7 @@ FENCING_MUTATIONS: tuple[Mutation, ...] = (
         "fence dropped when down",
         "A node that was declared down is no longer fenced.",
         _long_gap,
-        (fencing.FenceCoordinator, "_may_run", lambda _self, member: member.up),
+        (fencing, "_may_run", lambda member: member.up),
     ),
     _mutation(
         "disk does not wait",
