@@ -68,7 +68,7 @@ class Case:
     @property
     def has_whole_log(self) -> bool:
         """Whether the log begins with the creation of the cluster, and so has its whole history."""
-        return self.moment not in ("snapshot", "generation", "witness", "operation")
+        return "disk" not in self.run and self.moment not in ("snapshot", "generation", "witness", "operation")
 
     def unpack(self, directory: Path) -> None:
         """Unpack the case into a directory. ``machine.node_file`` finds the files of a node there."""

@@ -12,14 +12,15 @@ import contextlib
 import json
 import shutil
 import tempfile
+import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from clussvc.codec import decode_config
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.model.config import Config
 from clussvc.model.records import HistoryEntry
-from clussvc.setup.backup import read_backup
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import WaitTimeout, eventually
 from tests.stored_data.cases import Case
@@ -52,7 +53,8 @@ class StoredCluster(Machine):
         """Return the whole configuration of a running node."""
         with tempfile.TemporaryDirectory() as scratch:
             self.command(node, f"/backup:{scratch}/backup", "/unencrypted")
-            return read_backup(Path(scratch, "backup")).config
+            with zipfile.ZipFile(Path(scratch, "backup")) as backup:
+                return decode_config(backup.read("configuration"))  # read_backup would raise its level.
 
     def history(self, node: int) -> list[HistoryEntry]:
         """Return the events in the database of a node that does not run."""

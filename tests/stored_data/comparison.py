@@ -22,7 +22,7 @@ RUNTIME_FIELDS = {
     "quorum": "base_index former_hold_ms former_silence_ms generation",
     "witness": "opened",
     "nodes": "attempt boot down_because down_ms fence_failure fence_pending incarnation interfaces interruptions "
-    "lacking losses quorum_trouble stopped stopping type_faults unready unsettled up",
+    "lacking losses quorum_trouble stopped stopping transient_attributes type_faults unready unsettled up",
     "groups": "awaits_owner epoch homecoming may_resume measured_wait_ms move owner placed_because released "
     "released_because released_cause start_ms tenure wait wait_since_ms",
     "resources": "detail failures restarting since_ms standings start state warnings",
@@ -41,10 +41,10 @@ def config_differences(case: Case, config: Config) -> list[str]:
         found = (config.name, [node.name for node in config.nodes.values()])
         return [] if found == ("STORED", ["NODE1"]) else [f"the cluster and its nodes are {found}"]
     expected, actual = _lasting(case.config), _lasting(plain(config))
-    if case.level < 4 <= config.level:
+    if case.level < config.level:
         _convert(expected)
-    if case.version == "0.2.0" and (config.level > 1 or config.types["generic script"].declaration.version > 1):
-        _renumber_fallbacks(expected)
+        if case.version == "0.2.0":
+            _renumber_fallbacks(expected)
     if case.moment == "operation":
         _forget_deployed_values(expected)
     added = [
@@ -65,10 +65,17 @@ def missing_events(expected: Sequence[Event], history: Sequence[HistoryEntry]) -
     ]
 
 
-def missing_changes(case: Case, history: Sequence[HistoryEntry]) -> set[tuple[int, str, str]]:
-    """Return the changes by administrators that a history lacks. Events replayed from a log may have other wording."""
+def missing_changes(
+    case: Case, history: Sequence[HistoryEntry], *, since_last_start: bool = False
+) -> set[tuple[int, str, str]]:
+    """Return the changes by administrators that a history lacks. Events replayed from a log may have other wording.
+
+    ``since_last_start`` selects those that a quorum disk has, because each new owner replaces the log by a snapshot.
+    """
     endings = (".created", ".deleted", ".renamed", ".properties")
-    expected = {(at_ms, record["name"], record["object"]) for _, at_ms, record in case.history}
+    starts = [cursor for cursor, _, record in case.history if since_last_start and record["name"] == "node.up"]
+    first = max(starts, default=0)
+    expected = {(at_ms, record["name"], record["object"]) for cursor, at_ms, record in case.history if cursor > first}
     found = {(entry.at_ms, entry.record.name, entry.record.object) for entry in history}
     return {event for event in expected - found if event[1].endswith(endings)}
 
@@ -93,7 +100,7 @@ def _lasting(config: dict[str, Any]) -> dict[str, Any]:
 
 
 def _convert(config: dict[str, Any]) -> None:
-    """Make the changes that belong to the conversion of a cluster below level 4."""
+    """Make the changes that belong to a conversion."""
     for group in config["groups"].values():
         group["failover_delay_s"] = group.get("failover_delay_s") or MEASURED_DELAY
         if group["name"] == "FARM":
@@ -108,7 +115,8 @@ def _renumber_fallbacks(config: dict[str, Any]) -> None:
 
 
 def _forget_deployed_values(config: dict[str, Any]) -> None:
-    """Remove what the running deployment changes when it continues or is reverted."""
+    """Remove what the running deployment changes when it continues or ends."""
+    del config["operations"][-1]["packed_arguments"], config["operations"][-1]["steps"]
     for section, name in (("groups", "WORKERS"), ("resources", "Worker")):
         (values,) = (values for values in config[section].values() if values["name"] == name)
         for field in ("revisions", "rollout", "private", "pinned", "replaced"):

@@ -108,7 +108,7 @@ def test_nodes_without_databases_convert_the_quorum_disk():
         assert_converted(cluster)
         assert_same_state(cluster)
         cluster.stop()
-        assert not missing_changes(cluster.case, cluster.history(2))
+        assert not missing_changes(cluster.case, cluster.history(2), since_last_start=True)
 
 
 @contextlib.contextmanager
