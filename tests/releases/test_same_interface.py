@@ -16,6 +16,14 @@ from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
 
+RENAMED = {
+    "postgresql-copies": "postgresql-ha",
+    "SQL Leader": "SQL Primary",
+    "SQL Copies": "SQL Replicas",
+    "SQL Copy": "SQL Replica",
+}
+"""A removed template and its objects. Both releases run the scenarios with the template that replaces it."""
+
 UPGRADE_STEPS = {
     r"^(\$ cluster group \w+ /create /template:application)(?= .*program=)(?!.*user=)": r"\1 user=root",
     r"^\$ cluster node NODE2 /stop( /wait:0)?$": r"\g<0> /yes",
@@ -31,6 +39,7 @@ CHANGED_EXIT_CODES = {
     "cluster node fence NODE3": 1,  # The missing device is reported before the risk.
     "cluster /quorum /witness:/srv/witness": 199,  # It is still refused, now as a risk.
     "cluster stop": 2,  # It is still refused, now as the command and not as the name of a cluster.
+    "cluster node drain": 2,  # It is still refused, now as the command and not as the name of a node.
 }
 """The commands that are meant to exit differently, with today's code."""
 
@@ -50,13 +59,15 @@ def replay(release, scenarios, steps):
 @pytest.fixture(scope="module")
 def old_and_new():
     old = released(PREVIOUS.commit)
-    return replay(old, old / "tests/cli/screens", {}), replay(REPOSITORY, old / "tests/cli/screens", UPGRADE_STEPS)
+    scenarios = old / "tests/cli/screens"
+    return replay(old, scenarios, RENAMED), replay(REPOSITORY, scenarios, RENAMED | UPGRADE_STEPS)
 
 
 def test_methods_keep_their_arguments(old_and_new):
     old, new = (each["arguments"] for each in old_and_new)
 
     assert "Group.move" in old
+    del old["Cluster.adopt_defaults"]  # It was removed with 'cluster upgrade defaults'.
     assert {method: new.get(method, [])[: len(arguments)] for method, arguments in old.items()} == old
 
 
