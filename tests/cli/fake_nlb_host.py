@@ -32,7 +32,7 @@ def _status(default: int, hosts: list[Mapping[str, Any]], findings: list[str]) -
                     "Default": {"accepted": 5, "dropped": 0},
                 },
             },
-            "statistics": {"connections": 7, "descriptors": 3},
+            "statistics": {"connections": 7, "open_connections": 7, "descriptors": 3},
             "events": [
                 {"at_ms": _START_MS, "id": 5, "text": "Cluster mode started with host ID 1."},
                 {"at_ms": _START_MS + 812, "id": 29, "text": "Host 1 converged as DEFAULT host with host(s) 1,2."},
