@@ -16,7 +16,7 @@
         tasks_from: install
 
     - name: Start the service on all nodes
-      ansible.builtin.command: systemctl start clussvc
+      ansible.builtin.command: systemctl start --no-block clussvc
 
     - name: Wait for quorum
       clussvc.cluster.membership:
