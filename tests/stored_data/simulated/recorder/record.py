@@ -5,6 +5,7 @@ The input is the built-in declarations of each level's release. ``journals.py`` 
 
 from __future__ import annotations
 
+import itertools
 import json
 import lzma
 import random
@@ -14,7 +15,7 @@ from dataclasses import replace
 import msgspec
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
-from stories import Stories, full_tables
+from stories import Stories, full_tables, rare_cases
 
 from clussvc import codec
 from clussvc.global_update import updates as u
@@ -149,6 +150,13 @@ def full_journal(level):
     return journal
 
 
+def rare_journal(level):
+    journal = created(f"rare-cases-{level}", level, all_types=False)
+    for update in itertools.chain(Stories(random.Random(0), journal).setup(), rare_cases()):
+        journal.propose(laws.fitted(journal.config, update) if isinstance(update, u.NodeDown) else update)
+    return journal
+
+
 class Database(simulator.SimDatabase):
     """The simulated database, which also runs below level 2, where answers have no history."""
 
@@ -182,6 +190,7 @@ def simulated_journal(number, level, log):
 def main(first_seed, count):
     pool = drawn_updates(first_seed)
     journals = [random_journal(number, pool).frozen() for number in range(first_seed, first_seed + count)]
+    journals += [rare_journal(level).frozen() for level in range(4)]
     if not first_seed:
         journals += [full_journal(level).frozen() for level in (1, 3)]
         journals += [simulated_journal(number, *kind).frozen() for number, kind in enumerate(SIMULATIONS)]

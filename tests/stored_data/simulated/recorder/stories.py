@@ -7,11 +7,13 @@ from dataclasses import replace
 from clussvc.global_update import updates as u
 from clussvc.model.config import Interface
 from clussvc.model.properties import PROPERTIES
+from clussvc.model.resources.deployments import Revision
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.user_input.file_digests import files_by_digest
 from tests.unit.global_update.apply.test_invariants import fitted
 
 SECRET = "a" * 64
@@ -68,6 +70,24 @@ def full_tables():
     yield u.RevokeCertificate(name="n2")
     yield u.RevokeCertificate(name="n2")
     yield certificates[2_001]
+
+
+def rare_cases():
+    """Yield updates that reach the rules which random ones miss. They follow ``Stories.setup``."""
+    yield u.RequestFailover(group="sql", epoch=1, resource="app", because="x", at_ms=1)
+    yield u.SetResourceProperties(resource="app", common={"PendingTimeout": 9_000})
+    yield u.RegisterType(declaration=toaster(1, PropertyInfo(name="Slots", kind="D")))
+    yield u.CreateResource(resource="t", name="T", type="Toaster", group="sql", private={"Slots": 4})
+    yield u.RegisterType(declaration=toaster(2, PropertyInfo(name="Slots", kind="D", maximum=2)))
+    yield u.RegisterType(declaration=toaster(3))
+    for name, group in (("vm1", "sql"), ("vm2", "core")):
+        yield u.CreateResource(resource=name, name=name, type="Virtual Machine", group=group, private={"Disks": ("a",)})
+    files = {"ConfigFiles": ("/etc/a\nx",)}
+    yield u.ReportReloadFailure(resource="app", node=1, reason="x", rejected={}, last_good=files)
+    revision = Revision(number=1, outcome="applied", content=b"", files=tuple(files_by_digest([files])))
+    yield u.RecordRevision(group="sql", revision=revision)
+    yield u.NodeDown(node=1, incarnation=1, voters_version=0, because="x", silent=True)
+    yield u.NodeFenced(node=1, incarnation=1, because="x")
 
 
 class Stories:
