@@ -99,5 +99,5 @@ def _without_later_effects(before: Config, after: Config, update: Update) -> Con
 def _restored(new: Any, old: Any, names: list[str]) -> Any:
     if old is not None:
         return replace(new, **{name: getattr(old, name) for name in names})
-    defaults = later_defaults(type(new))
+    defaults = later_defaults(type(new))  # type: ignore[arg-type]  # classes can be hashed
     return replace(new, **{name: defaults[name] for name in names if name in defaults})
