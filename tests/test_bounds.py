@@ -113,6 +113,7 @@ PATHS = (
         "one file",
         "it is overwritten",
     ),
+    ("cluster.db-copy conversion", "one directory", "the conversion of stored data ends"),
     ("LOST_NAME", "one discarded log", "the next one replaces it"),
     ("service.log monitor.log monitor.log.1", "FILE_BYTES_MAX, BYTES_MAX", "rotation"),
     ("resource-logs", "NODE_BYTES_MAX; DELETED_KEPT of deleted resources", "rotation, RETENTION_S, the sweeper"),

@@ -155,7 +155,7 @@ WORKS_WITHOUT_A_SERVICE = {
         "clussvc.global_update.checks.names",
         "clussvc.setup.node_config",
         "clussvc.setup.backup",
-        "clussvc.setup.passphrase",
+        "clussvc.setup.encryption.passphrase",
         "clussvc.admin.document",
         "clussvc.admin.restore.restoring",
     ),

@@ -28,7 +28,7 @@ MAY_NAME_TYPES = (
     "cluster_cli.lab",
     "cluster_cli.templates",
     # Compatibility with earlier releases and with cluster.exe.
-    "clussvc.compat",
+    "clussvc.migrations.configuration",
     "clussvc.model.aliases",
     "cluster_cli.cluster_exe.windows",
     # Network Load Balancing is a subsystem, which its type only starts and stops.

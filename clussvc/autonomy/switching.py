@@ -15,7 +15,7 @@ from clussvc.global_update.result import Accepted, Result, event_records, with_g
 from clussvc.global_update.updates import ReportStates, SetGroupProperties, Update
 from clussvc.model.config import Config, Group, Move
 from clussvc.model.index import changed_keys
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, bad_argument
 from clussvc.model.states import MoveCause, ResourceState

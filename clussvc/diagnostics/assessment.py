@@ -10,7 +10,7 @@ from clussvc.diagnostics.rules.sources import find_problems
 from clussvc.diagnostics.snapshot import NO_HISTORY, NO_PROBES, History, Probes, Snapshot
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState

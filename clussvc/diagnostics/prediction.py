@@ -16,8 +16,8 @@ from clussvc.groups.reporting.what_if import NodesDie, Projection, project, quor
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import bare_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
 from clussvc.recovery import fencing
 from clussvc.recovery.outage import ExpectedOutage

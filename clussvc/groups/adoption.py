@@ -13,7 +13,7 @@ from clussvc.global_update.instances import possible_nodes, primary_resources_of
 from clussvc.groups.probing import ADOPT_RUNNING, ProbeResults, adopts, probed_on
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.resource_manager.dependency import disabled_resources
 from clussvc.resource_manager.known_types import find_type

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from clussvc.native._native import HeartbeatTuple as HeartbeatTuple
     from clussvc.native._native import NlbFlowTuple as NlbFlowTuple
 
-INTERFACE = 3
+INTERFACE = 4
 """The interface version of the extension that matches this source."""
 
 try:

@@ -203,7 +203,7 @@ py_steady_ns(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
 /* --- the module --------------------------------------------------------------------------------------------------- */
 
 /* Increment whenever the Python-facing interface changes. clussvc/native/__init__.py has the same number. */
-#define INTERFACE 3
+#define INTERFACE 4
 
 static PyMethodDef methods[] = {
     {"crc32c", py_crc32c, METH_VARARGS, "crc32c(data, crc=0) -> int"},

@@ -553,7 +553,7 @@ def _join(options: argparse.Namespace) -> int:
 def _recover(options: argparse.Namespace) -> int:
     from clussvc.model.service_log.lines import format_time
     from clussvc.setup.backup import read_backup
-    from clussvc.setup.passphrase import read_passphrase
+    from clussvc.setup.encryption.passphrase import read_passphrase
     from clussvc.setup.recovery import recover
 
     source = options.passphrase_file

@@ -1,6 +1,6 @@
 """Cluster backup: one ZIP file with the configuration and the cluster's keys. It holds no node's log or vote.
 
-An encrypted backup is the same ZIP file inside an age file; see :mod:`clussvc.setup.age`.
+An encrypted backup is the same ZIP file inside an age file; see :mod:`clussvc.setup.encryption.age`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.messages import Flag, Message
 from clussvc.resources.types.catalogue import built_in_declarations
-from clussvc.setup import age
+from clussvc.setup.encryption import age
 
 FORMAT: Final = 1
 KEYS: Final = ("ca.pem", "ca.key", "heartbeat.key", *HISTORY_FILES)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from clussvc.global_update.updates import Batch, MoveGroup, Update
 from clussvc.model.config import Config, Group
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause
 
 

@@ -13,8 +13,8 @@ from clussvc.groups.promotion import is_leadership, promotion_obstacle, worse_ca
 from clussvc.groups.switchover import forced_position, running_reports
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import Message
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.win32 import Win32

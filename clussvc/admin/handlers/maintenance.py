@@ -29,8 +29,8 @@ from clussvc.groups.replica_users import replica_groups
 from clussvc.linux.syscalls import wall_ms
 from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
 from clussvc.model.config import Group
-from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
 from clussvc.model.messages import Flag, Message, Suggestion
+from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 

@@ -26,8 +26,8 @@ from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import describe_all_maintenance
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.outages.maintenance_mode import describe_all_maintenance
 from clussvc.model.properties import PropertyDef
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import HistoryEntry

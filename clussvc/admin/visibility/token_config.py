@@ -17,8 +17,8 @@ from clussvc.compat.stored_output import stored_text_without_output
 from clussvc.groups.reporting.waits import PartialConfig, Wait, planned_waits
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId
-from clussvc.model.maintenance_mode import maintenance_target
 from clussvc.model.operations import WHOLE_CLUSTER, Operation, find_operation
+from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
 
 WITHHELD: Final = "A deploy token sees these details only for its own groups."

@@ -32,7 +32,7 @@ from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState

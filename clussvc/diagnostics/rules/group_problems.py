@@ -27,8 +27,8 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.operations import Lock, find_holder
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES

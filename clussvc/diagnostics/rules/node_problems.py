@@ -17,7 +17,7 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
 from clussvc.membership.links.working_set import PROBATION_MS_MAX
 from clussvc.model.config import Config, Network, Node
-from clussvc.model.maintenance_mode import maintenance_target
+from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time

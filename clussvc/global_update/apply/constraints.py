@@ -35,7 +35,7 @@ from clussvc.global_update.updates import (
 from clussvc.model.config import Config, Group, Move
 from clussvc.model.ids import GroupId
 from clussvc.model.index import changed_keys, index_of
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale
 from clussvc.model.states import MoveCause, ResourceState, StartWait

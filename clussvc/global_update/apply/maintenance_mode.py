@@ -1,4 +1,4 @@
-"""Handler that starts and ends maintenance mode (:mod:`clussvc.model.maintenance_mode`)."""
+"""Handler that starts and ends maintenance mode (:mod:`clussvc.model.outages.maintenance_mode`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import replace
 from clussvc.global_update.result import BY_ADMINISTRATOR, Accepted, Result, event_records
 from clussvc.global_update.updates import SetMaintenanceMode
 from clussvc.model.config import Config
-from clussvc.model.maintenance_mode import describe_maintenance, maintenance_target
+from clussvc.model.outages.maintenance_mode import describe_maintenance, maintenance_target
 
 
 def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:

@@ -11,7 +11,7 @@ from dataclasses import replace
 from clussvc.global_update.result import with_groups, with_node, with_resources
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NODE_ID_MAX, NodeId
-from clussvc.model.maintenance_mode import maintenance_key
+from clussvc.model.outages.maintenance_mode import maintenance_key
 from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.model.reports import Report, limit_reached
 

@@ -9,7 +9,7 @@ from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.result import with_groups
 from clussvc.model.config import Config, Group, Move
 from clussvc.model.ids import GroupId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.sites import nodes_in_site, preferred_site_of
 from clussvc.model.states import MoveCause, ResourceState
 

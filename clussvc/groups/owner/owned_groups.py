@@ -46,7 +46,6 @@ from clussvc.groups.switchover import awaits_demotion
 from clussvc.groups.takeover import awaits_test
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.monitor_messages import (
     BringOnline,
     LiveMigration,
@@ -58,6 +57,7 @@ from clussvc.model.monitor_messages import (
     mount_entries,
     secret_names_entry,
 )
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.programs.task_runs import is_task
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.traits import Capability

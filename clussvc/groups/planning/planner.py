@@ -55,7 +55,7 @@ from clussvc.membership.connectivity import no_problems_reported
 from clussvc.model.config import Config, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, StartWait
 from clussvc.model.view import NodeUptime
 from clussvc.resource_manager.dependency import graph_of, providers_closure

@@ -19,7 +19,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, ResourceState
 
 START_TIMEOUT_MS = 30_000

@@ -175,7 +175,7 @@ def _read_database(file: NodeConfig) -> tuple[int, Config] | None:
                 shutil.copy(path, directory)
         with contextlib.closing(SqliteConfigStore(directory / file.database.name)) as store:
             return store.load()
-    except ClusterError as error:
-        raise ClusterError(error.code, error.message.replace(str(directory), str(file.data))) from error
+    except ClusterError:
+        return read_database(file)  # Its error names the real file.
     finally:
         shutil.rmtree(directory)

@@ -12,7 +12,7 @@ from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.switchover import broken_replication
 from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
 from clussvc.patching.rules.moves import wanted_groups
 from clussvc.replication.rules.exclusions import exclusions

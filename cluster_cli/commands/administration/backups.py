@@ -16,7 +16,7 @@ from cluster_cli.session import CommandFailed, Session
 
 def passphrase_in(source: str | None, *, confirm: bool = False) -> str | None:
     """Read the passphrase from a file, or from standard input for -. Without a source there is none."""
-    from clussvc.setup.passphrase import read_passphrase
+    from clussvc.setup.encryption.passphrase import read_passphrase
 
     return None if source is None else read_passphrase(source, confirm=confirm)
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
+from clussvc.model.outages.maintenance_mode import NOT_IN_MAINTENANCE
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common

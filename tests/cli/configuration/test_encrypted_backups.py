@@ -18,8 +18,8 @@ from clussvc.admin.roles import Caller, Role
 from clussvc.comms.authority import Authority
 from clussvc.model.ids import ClusterId
 from clussvc.service.main import main
-from clussvc.setup import age
 from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
+from clussvc.setup.encryption import age
 from cluster_cli.console.api import answer, call_service
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster

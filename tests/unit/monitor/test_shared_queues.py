@@ -3,10 +3,9 @@
 from dataclasses import replace
 
 from clussvc.global_update.notice_queue import QUEUE_MAX, NoticeQueue
-from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import PropertyChanged
 from clussvc.resource_manager.property_changes import CHANGES_MAX, PropertyChanges
-from tests.unit.global_update.test_notices import SLOW, at_level
+from tests.unit.global_update.test_notices import SLOW, running
 from tests.unit.global_update.world import APP, N1
 
 
@@ -19,7 +18,7 @@ def test_a_flood_of_property_changes_leaves_room_for_another_resource():
 
 
 def test_a_flood_of_warnings_leaves_room_for_another_resource():
-    config, queue = at_level(LEVEL_MAX).config, NoticeQueue(N1)
+    config, queue = running().config, NoticeQueue(N1)
     innocent = next(resource for resource in config.resources if resource != APP)
     for _ in range(QUEUE_MAX):
         queue.add(SLOW, config)

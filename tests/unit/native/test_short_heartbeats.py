@@ -15,10 +15,7 @@ from tests.unit.native.test_heartbeats import heartbeats, vouch
 def cluster(size: int) -> dict[int, Heartbeats]:
     """Return the nodes of a cluster."""
     nodes = range(1, size + 1)
-    made = {
-        node: heartbeats(node, peers=tuple(each for each in nodes if each != node))
-        for node in nodes
-    }
+    made = {node: heartbeats(node, peers=tuple(each for each in nodes if each != node)) for node in nodes}
     for each in made.values():
         vouch(each)
     return made

@@ -21,7 +21,7 @@ from clussvc.groups.planning.placement import constraint_obstacle, ownership_obs
 from clussvc.groups.planning.sites import site_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import StartWait
 
 

@@ -10,7 +10,7 @@ from clussvc.constraints.dependencies import all_firm_providers, firm_providers
 from clussvc.groups.planning.constraints.outlook import Outlook, is_tentative
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 
 
 def cheapest_displacements(outlook: Outlook, group: Group, nodes: Iterable[NodeId]) -> dict[NodeId, list[Group]]:

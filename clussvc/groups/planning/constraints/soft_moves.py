@@ -14,7 +14,7 @@ from clussvc.groups.planning.failover_policy import scheduled_failback
 from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.traits import Capability
 from clussvc.model.sites import nodes_preferred_to, same_site
 from clussvc.model.states import MoveCause

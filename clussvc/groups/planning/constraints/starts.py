@@ -18,7 +18,7 @@ from clussvc.groups.planning.draft import Blocked, Draft
 from clussvc.groups.planning.placement import Choice, constraint_obstacle
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
 
 SOFT_WAIT_MS: Final = 300_000

@@ -27,8 +27,8 @@ from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import extended_reason
+from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.model.suggestions import command
 from clussvc.resource_manager.unprotected_disks import resources_awaiting_fence

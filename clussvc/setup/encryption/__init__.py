@@ -1,0 +1,1 @@
+"""Encryption of backups with a passphrase."""
