@@ -74,7 +74,7 @@ def _has_linux_option(line: Words, spec: ObjectSpec) -> bool:
 
 def _is_derived_action(line: Words, args: Sequence[str]) -> bool:
     """Return whether a subject without a verb stands alone, or has a cluster.exe action as in ``token --list``."""
-    if grammar_words(args) == line.path:
+    if grammar_words(args) in (line.path, (*line.path, "--help")):
         return True
     spec = derived.object_of(line.path[0])
     options = (spec.option(keyword_of(word)) for word in line.before_separator if is_option(word))

@@ -131,6 +131,7 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.compat.details",
     "clussvc.compat.replica_status",
     "clussvc.admin.client",
+    "clussvc.admin.endpoints",
     "clussvc.admin.operations.client",
     "clussvc.operations",
     "clussvc.packages",

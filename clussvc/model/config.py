@@ -686,8 +686,8 @@ class Config:
     checkpoints: Mapping[str, Checkpoint] = field(default_factory=dict)
     """Checkpoints by id."""
     holds: Mapping[str, int] = field(default_factory=dict)
-    """The wall-clock end of each maintenance period; see :mod:`clussvc.model.outages.maintenance_mode`. A period lasts until
-    its end is committed to the replicated log.
+    """The wall-clock end of each maintenance period; see :mod:`clussvc.model.outages.maintenance_mode`. A period
+    lasts until its end is committed to the replicated log.
     """
     holds_left: Mapping[str, int] = field(default_factory=dict)
     """The milliseconds that each maintenance period had left when this value was written. Where present, this value

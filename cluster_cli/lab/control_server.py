@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.admin.endpoints import WAITING_SUFFIX
 from cluster_cli.lab import hiccups, private_dirs
 from cluster_cli.lab.lab import REPOSITORY, Endpoint, Lab, LabError, Node, eventually
 from cluster_cli.lab.routed import RoutedLab
@@ -216,10 +217,15 @@ def _applies(action: str, node: Node) -> bool:
 
 
 def _start(node: Node, *switches: str) -> None:
-    """Start the service, and wait until it listens or has exited."""
+    """Start the service, and wait until it listens, waits for other nodes or has exited."""
     assert node.service() is None, f"the service of {node.name} is already running"
     node.start_service(*switches)
-    eventually(lambda: _listens(node) or node.service_exited, f"{node.name} starts", timeout_s=START_TIMEOUT_S)
+    waits = node.socket.with_name(node.socket.name + WAITING_SUFFIX)
+    eventually(
+        lambda: _listens(node) or waits.exists() or node.service_exited,
+        f"{node.name} starts",
+        timeout_s=START_TIMEOUT_S,
+    )
     assert not node.service_exited, f"the service of {node.name} did not start\n{node.tail()}"
 
 

@@ -17,6 +17,7 @@ from clussvc.groups.impact.indirect_stops import indirect_stops
 from clussvc.groups.planning.drain import drain
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting import what_if
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.states import MoveCause, ResourceState
 from tests.scenarios import constraint_rules as rules
 from tests.scenarios.test_constraints import World
@@ -57,7 +58,7 @@ def draw_world(rng):
         groups[name] = {"wanted": False, "preferred": preferred, "failback": rng.random() < 0.5}
         if rng.random() < 0.25:
             groups[name]["possible"] = rng.sample(nodes, len(nodes) - 1)
-    world = RecordingWorld(len(nodes), groups, properties, rng.choice([2, 3, 3]))
+    world = RecordingWorld(len(nodes), groups, properties, rng.choice([LEVEL_MIN, LEVEL_MAX, LEVEL_MAX]))
     for name in groups:
         world.settle()
         world.happen(f"{name} is started")

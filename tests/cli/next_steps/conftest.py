@@ -7,7 +7,6 @@ import contextlib
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.cli.next_steps.simulated import SimulatedAccess, SimulatedTime
 from tests.cli.next_steps.user import User
 from tests.simulation.world import World
@@ -19,7 +18,6 @@ WAITING_MODULES = (
     "cluster_cli.commands.diagnosis.insight",
     "cluster_cli.session",
 )
-TYPES = tuple(built_in_declarations())
 
 
 @pytest.fixture
@@ -45,8 +43,8 @@ def simulate(connect, monkeypatch):
     """Return a function that forms a simulated cluster, and returns its user."""
     with contextlib.ExitStack() as stack:
 
-        def formed(nodes=3, types=TYPES, **options):
-            world = stack.enter_context(World(nodes=nodes, types=types, **options))
+        def formed(nodes=3, **options):
+            world = stack.enter_context(World(nodes=nodes, **options))
             clock = SimulatedTime(world)
             monkeypatch.setattr("time.time_ns", clock.time_ns)
             for module in WAITING_MODULES:

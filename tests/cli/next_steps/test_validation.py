@@ -29,7 +29,7 @@ def simulate(simulate):
 @covers("property-mistake")
 def test_misspelled_properties(simulate):
     """Earlier releases have stored them."""
-    user = simulate(types=())
+    user = simulate()
     user.create()
     group = user.world.config.group_named(APP).id
     for update in (
@@ -60,13 +60,11 @@ def test_suspension_that_is_off(user):
     user.fix("suspension-off")
 
 
-@pytest.mark.parametrize(
-    "code", [pytest.param(code, marks=covers(code)) for code in ("upgrade-incomplete", "no-suspension")]
-)
-def test_an_unfinished_upgrade(simulate, code):
-    user = simulate(types=())
+@covers("upgrade-incomplete")
+def test_an_unfinished_upgrade(simulate):
+    user = simulate(upgrading=True)
     user.create()
-    user.fix(code, "cluster upgrade")
+    user.fix("upgrade-incomplete", "cluster upgrade")
 
 
 @covers("runs-as-root")

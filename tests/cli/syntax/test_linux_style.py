@@ -477,7 +477,7 @@ def test_a_secret_is_read_from_standard_input_and_never_shown(run):
 
 
 def test_a_request_that_the_answering_node_lacks_is_not_supported(run, monkeypatch):
-    monkeypatch.setattr("clussvc.admin.handlers.fence.FenceHandler.agents", None)
+    monkeypatch.setattr("clussvc.admin.client.ClusterClient.send", lambda client, *_, **__: client.unknown_method)
 
     result = run("fence agents -o json")
 

@@ -8,6 +8,7 @@ import pytest
 
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.handlers.base import Refused
+from clussvc.global_update.apply.entry import config_after
 from clussvc.global_update.instances import with_instances
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.model.config import PARALLEL_TYPE, Config, Move, Resource
@@ -79,8 +80,8 @@ def test_drained_node_releases_its_host_until_resumed_except_the_last_host() -> 
 
 def test_rules_follow_a_renamed_resource() -> None:
     config = farm()
-    with pytest.raises(Refused):
-        rename_update(config, config.resource_named("Web"), "LB")
+    refused = config_after(config, rename_update(config, config.resource_named("Web"), "LB"), N1, 0)
+    assert config.resources == refused.resources
     config = made(config, rename_update(config, config.resource_named("Web"), "My Site"))
 
     first, second, third = config.resource_named("LB#1").private["PortRules"]
