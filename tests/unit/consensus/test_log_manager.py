@@ -19,6 +19,7 @@ from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, WAN, Timing
 from clussvc.ports import Done, Outcome, OutcomeKind
@@ -142,7 +143,7 @@ class Harness:
 
 
 def config(quorum: Quorum) -> Config:
-    return Config(cluster=ClusterId("c"), name="C", quorum=quorum)
+    return Config(cluster=ClusterId("c"), name="C", quorum=quorum, level=LEVEL_MAX)
 
 
 def later_frame(generation: int, frame: bytes) -> bytes:

@@ -70,7 +70,8 @@ def log_facts():
     author = Author(who="ann", place="NODE1", why="a test")
     entry = codec.encode_proposal(Proposal(request="r1", proposer=2, at_ms=3_000, update=batch, author=author))
     subjects = {f"level {level}": {f"format {version}"} for level, version in FORMAT_OF_LEVEL.items()}
-    return subjects | {"a batch with an author": {entry.hex()}}
+    # The first byte may be any format version that can express the entry.
+    return subjects | {"a batch with an author": {entry[1:].hex()}}
 
 
 # --- The plug-in interface ---
