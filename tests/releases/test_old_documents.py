@@ -240,7 +240,9 @@ def test_public_names_and_arguments_exist(old, module):
         for name in node.value.elts
     ]
 
-    documented = set(re.findall(r"\w+", " ".join(page.read_text() for page in pages(old))))
+    # The list of aliases names old spellings only to advise against them.
+    taught = (page.read_text() for page in pages(old) if page.name != "aliases.md")
+    documented = set(re.findall(r"\w+", " ".join(taught)))
     definitions = [node for node in tree.body if getattr(node, "name", "") in documented]
 
     assert list(missing_names(definitions, today)) == []

@@ -166,7 +166,7 @@ def test_frames_reach_only_the_log_of_their_generation(harness: Harness) -> None
     harness.logs.receive(2, FrameKind.LATER_LOG, b"\0")
     assert harness.first.calls == [("frame", 2, b"mine")]
     assert harness.events == [PeerOnOldLog(node=NodeId(2))]
-    assert harness.messages() == [GenerationNotice(generation=1)], "who is ahead is told so"
+    assert harness.messages() == [GenerationNotice(generation=1, level=LEVEL_MAX)], "who is ahead is told so"
 
 
 def test_requests_during_the_change_reach_the_next_log(harness: Harness) -> None:
@@ -182,7 +182,7 @@ def test_requests_during_the_change_reach_the_next_log(harness: Harness) -> None
     harness.open()
     assert harness.next.calls[0] == ("start",)
     assert set(harness.next.calls[1:]) == {("connected", 2), ("connected", 3), ("timing", "wan"), ("contest", True, 2)}
-    assert GenerationNotice(generation=2) in harness.messages()
+    assert GenerationNotice(generation=2, level=LEVEL_MAX) in harness.messages()
     harness.logs.use_timing(LAN)
     assert harness.next.calls[-1] == ("timing", "lan")
     assert ("timing", "lan") not in harness.first.calls
