@@ -54,18 +54,18 @@ class UnixEndpoint:
             ) from problem
         except OSError as problem:
             connected.close()
-            message = f"The local cluster service does not answer at {self.path} ({problem.strerror or problem})."
-            raise ClusterError("service-not-running", f"{message} {self._remedy()}", retryable=True) from problem
+            raise ClusterError("service-not-running", self._explain(problem), retryable=True) from problem
         return connected
 
-    def _remedy(self) -> str:
+    def _explain(self, problem: OSError) -> str:
         try:
             with open(self.path + WAITING_SUFFIX, encoding="utf-8") as file:
-                return file.read()
+                return f"The local cluster service has not finished starting. {file.read()}"
         except OSError:
             return (
-                "Start it with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to "
-                "another machine. If this machine is not a node yet, or was evicted, create or join a cluster first."
+                f"The local cluster service does not answer at {self.path} ({problem.strerror or problem}). Start it "
+                "with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to another "
+                "machine. If this machine is not a node yet, or was evicted, create or join a cluster first."
             )
 
 

@@ -29,6 +29,7 @@ from clussvc.core.actions import (
     UseWitnessDecision,
 )
 from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
@@ -66,6 +67,8 @@ class LogFactory:
     """Remove the files of an old log generation."""
     snapshot: Callable[[int], bytes | None]
     """Return the newest snapshot of the Raft log of that generation."""
+    dismissal: Callable[[bytes, Config], bytes] = lambda snapshot, config: snapshot
+    """Return what replaces that snapshot for a node whose release cannot read it."""
 
 
 class LogManager:
@@ -96,6 +99,8 @@ class LogManager:
         self._answered_s: dict[int, float] = {}
         self._generations: dict[int, int] = {}
         """The generation that each node has announced last."""
+        self._levels: dict[int, int] = {}
+        """The newest functional level that each node's release can read, as far as it has said."""
         self._contest: SeekQuorumDisk | None = None
         self._timing: Timing | None = None
         self._unsent_notices: dict[NodeId, SendQuorumChange] = {}
@@ -247,6 +252,7 @@ class LogManager:
         own = self._quorum.generation
         if isinstance(message, GenerationNotice):
             self._generations[sender] = message.generation
+            self._levels[sender] = max(message.level, LEVEL_MIN)
             if message.generation == NO_GENERATION:
                 self._send_generation(sender)
             if message.generation != own:
@@ -263,6 +269,8 @@ class LogManager:
         config = codec.decode_config(image)
         if config.level >= LEVEL_MIN:
             self._notify(QuorumChangeReceived(index=index, config=config, initial_snapshot=beginning))
+        else:
+            self._send_generation(sender)  # The sender may have taken this node for one of an earlier release.
 
     def send_change_notice(self, action: SendQuorumChange) -> None:
         """Send the new quorum to a node. Returns immediately, because encoding a large configuration takes longer than
@@ -295,6 +303,11 @@ class LogManager:
             if not data:
                 # The snapshot is still being created, and the other node will ask again.
                 return
+            if self._levels.get(action.node, LEVEL_MIN) < action.config.level:
+                if action.node in self._levels:
+                    because = "it runs an earlier release, and must be upgraded before it can join"
+                    log.warning("node.dismissed", node=action.config.node_name(action.node), because=because)
+                data = self._factory.dismissal(data, action.config)
         else:
             data = codec.encode_config(action.config)
         for chunk in split_state(generation=quorum.generation, index=index, snapshot=replicated, data=data):
@@ -314,6 +327,7 @@ class LogManager:
         """Handle the loss of the transport connection to a node."""
         with self._lock:
             self._connected.discard(node)
+            self._levels.pop(node, None)
             self._reader.forget(NodeId(node))
             for engine in self._engines():
                 engine.peer_disconnected(node)

@@ -156,6 +156,8 @@ def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId,
     last = table.last(node)
     if last is not None and last.phase in (NodePhase.STOPPING, NodePhase.STOPPED):
         return False
+    if last is not None and not last.may_support(config.level):
+        return False  # It could not read the log.
     if last is not None and last.phase is NodePhase.ASKING and last.voters_version < config.timing_version:
         return _is_reachable(config, table, me, node, now_ms, interval_ms=SLOWEST_INTERVAL_MS)
     return _is_reachable(config, table, me, node, now_ms)

@@ -83,6 +83,7 @@ from clussvc.membership.peer_progress import PeerProgress, was_reverted_to_singl
 from clussvc.membership.round_trips import RoundTrips
 from clussvc.membership.self_fencing import SELF_FENCING_TOPIC
 from clussvc.metrics.switch import MetricsSwitch
+from clussvc.migrations.dismissal import dismissing_snapshot
 from clussvc.migrations.start.conversion import require_conversion
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -522,7 +523,10 @@ class ClusterService(Runtime):
             quorum,
             cluster_id=self._node_config.cluster_id,
             factory=LogFactory(
-                begin=self._begin_log, discard=self._log_storage.discard, snapshot=self._log_storage.snapshot
+                begin=self._begin_log,
+                discard=self._log_storage.discard,
+                snapshot=self._log_storage.snapshot,
+                dismissal=lambda snapshot, config: dismissing_snapshot(snapshot, config, self.node_id()),
             ),
             send=self._streams.send,
             notify=self._inbox.put,

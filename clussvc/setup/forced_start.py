@@ -37,6 +37,7 @@ from clussvc.global_update.apply.quorum.forced_quorum import with_forced_quorum
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.tags import tagged
 from clussvc.quorum.change_notice import CHUNK_BYTES, GenerationNotice, StateAssembler, StateChunk, split_state
@@ -77,6 +78,8 @@ class ForceQuorumMessage:
     offer: Offer
     begun: int
     """The generation whose log the sender has created; 0 if none."""
+    level: int = 0
+    """The newest functional level of the sender's release, or 0 if it does not say."""
 
 
 # --- Stored state -----------------------------------------------------------------------------------------------------
@@ -329,7 +332,8 @@ class ForceQuorumNegotiation:
                 with self._lock:
                     self._snapshot = snapshot
             generation = bootstrap.quorum.generation if snapshot is not None else 0
-            message = codec.encode_value(ForceQuorumMessage(offer=own, begun=generation), max_bytes=MESSAGE_BYTES_MAX)
+            offer = ForceQuorumMessage(offer=own, begun=generation, level=LEVEL_MAX)
+            message = codec.encode_value(offer, max_bytes=MESSAGE_BYTES_MAX)
             for node in self._others:
                 streams.send(int(node.id), FrameKind.FORCE, message)
             missing = [node for node in self._others if started.get(node.id, 0) != generation]

@@ -33,11 +33,9 @@ def wait_for_admissions(cluster, counts):
     "name", ["0.1.0/raft-clean", "0.4.0/raft-crash", "0.1.0/disk-clean", "0.5.0/level3-raft-clean"]
 )
 def test_a_new_node_changes_nothing_until_the_last_older_one_has_stopped(name):
-    case = case_named(name)
-    (commit,) = (release.commit for release in RELEASES if release.version == case.version)
-    with unpacked(case) as cluster:
+    with unpacked(case_named(name)) as cluster:
         *others, last = cluster.nodes[1:]
-        start(cluster, commit, *others, last)
+        start_release_of(cluster, *others, last)
         wait_for_admissions(cluster, {last: 1})
         before = stored_files(cluster, 1)
 
@@ -58,17 +56,69 @@ def test_a_new_node_changes_nothing_until_the_last_older_one_has_stopped(name):
         assert_same_state(cluster)
 
 
-def test_the_previous_release_stays_out_of_a_converted_cluster():
-    with unpacked(case_named("0.5.0/level3-raft-clean")) as cluster:
+def start_release_of(cluster, *nodes):
+    (commit,) = (release.commit for release in RELEASES if release.version == cluster.case.version)
+    start(cluster, commit, *nodes)
+
+
+def has_left_the_old_log(cluster, node):
+    return "log.changed" in cluster.output(node)
+
+
+def upgrade_and_rejoin(cluster, *nodes):
+    cluster.kill(*nodes)
+    cluster.start(*nodes)
+    cluster.wait_up()
+    assert_same_state(cluster)
+    assert cluster.config(nodes[0]).group_named("WEB")
+
+
+@pytest.mark.parametrize("name", ["0.1.0/raft-clean", "0.5.0/level3-raft-clean"])
+def test_a_forgotten_node_stays_out_of_a_converted_cluster(name):
+    with unpacked(case_named(name)) as cluster:
         cluster.start(1, 2)
         cluster.wait_up(1, 2)
-        start(cluster, PREVIOUS.commit, 3)
-        cluster.wait(lambda: "upgrade all nodes" in cluster.output(3), "NODE3 refuses the converted state")
-        assert "node.admitted" not in cluster.output(3)
 
-        cluster.stop(3)
-        cluster.start(3)
-        assert_converted(cluster)
+        start_release_of(cluster, 3)
+
+        cluster.wait(lambda: not cluster.is_running(3), "NODE3 exits")
+        assert "format version 2" in cluster.output(3) or "unknown-form" in cluster.output(3)
+        assert "node.admitted" not in cluster.output(3)
+        upgrade_and_rejoin(cluster, 3)
+        cluster.check()
+
+
+@pytest.mark.parametrize("name", ["0.1.0/raft-crash", "0.4.0/raft-crash"])
+def test_a_majority_of_old_nodes_gives_way_to_a_forced_quorum(name):
+    with unpacked(case_named(name)) as cluster:
+        cluster.start(1, switches=("--forcequorum", "NODE1"))
+        cluster.wait_up(1)
+        cluster.stop(1)
+        start_release_of(cluster, 2, 3)
+        wait_for_admissions(cluster, {2: 1, 3: 1})
+
+        cluster.start(1)
+
+        for node in (2, 3):
+            cluster.wait(lambda node=node: has_left_the_old_log(cluster, node), "the old node leaves its log")
+            cluster.wait(lambda node=node: "node.releasing" in cluster.output(node), "it stops its resources")
+        cluster.wait_up(1)
+        cluster.wait_online(1)
+        assert cluster.config(1).voters == {1}
+        upgrade_and_rejoin(cluster, 2, 3)
+
+
+def test_quorum_is_not_forced_beside_an_older_node():
+    with unpacked(case_named("0.4.0/raft-clean")) as cluster:
+        start_release_of(cluster, 3)
+        cluster.wait(lambda: "service.started" in cluster.output(3), "NODE3 starts")
+        before = stored_files(cluster, 1)
+
+        cluster.start(1, switches=("--forcequorum", "NODE1"))
+
+        cluster.wait(lambda: not cluster.is_running(1), "NODE1 exits")
+        assert "an earlier release runs on NODE3" in cluster.output(1)
+        assert before == stored_files(cluster, 1)
 
 
 @pytest.mark.parametrize("kind", ["raft", "disk"])

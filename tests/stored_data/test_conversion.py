@@ -6,17 +6,24 @@ import contextlib
 import itertools
 import subprocess
 import sys
+import time
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from clussvc.admin.client import connect
+from clussvc.migrations.start.disk_conversion import DiskConversion
+from clussvc.migrations.start.stored_state import read_node
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.settings import disk_timing
+from clussvc.setup.bootstrap import read_bootstrap
 from cluster_cli.lab.cluster import run_cli
+from cluster_cli.lab.lab import eventually
 from tests.stored_data.cases import case_named, delete_databases
 from tests.stored_data.cluster import unpacked
-from tests.stored_data.comparison import missing_changes
-from tests.stored_data.machine import ROOT
+from tests.stored_data.comparison import config_differences, missing_changes
+from tests.stored_data.machine import ROOT, node_file
 
 DYING_SERVICE = Path(__file__).with_name("dying_service.py")
 
@@ -134,7 +141,7 @@ def survives_kills_at(name, step):
                 cluster.start(node)
             return all((cluster.query(node, "cluster") or {}).get("phase") == "member" for node in cluster.nodes)
 
-        cluster.wait(restart_the_killed, f"the nodes are members after a kill at step {step}")
+        cluster.wait(restart_the_killed, f"the nodes are members after a kill at step {step}", timeout_s=240)
         cluster.check()
         assert_same_state(cluster)
         assert not list(cluster.directory.glob("n?/data/conversion"))
@@ -163,3 +170,26 @@ def test_a_forced_quorum_wins_over_a_conversion_by_the_nodes_that_missed_it():
 
         cluster.wait(lambda: all(cluster.query(node, "group", "FORCED") for node in (1, 3)), "they follow NODE2")
         cluster.wait_up()
+
+
+@pytest.mark.suite("compatibility")
+def test_a_conversion_that_outlasts_the_disk_lease_is_repeated(tmp_path, monkeypatch):
+    case = case_named("0.1.0/disk-behind")
+    case.unpack(tmp_path)
+    (disk,) = tmp_path.glob("*.disk")
+    file = replace(node_file(tmp_path, 1), quorum_device=str(disk))
+    bootstrap = read_bootstrap(file)
+    replay = read_node(file, bootstrap).replay()
+    converted, calls = replay.converted, []
+
+    def convert_slowly():
+        calls.append(replay.index)
+        time.sleep(2 * disk_timing(replay.config.timing, 0).hold_ms / 1000)
+        return converted()
+
+    monkeypatch.setattr(replay, "converted", convert_slowly)
+    with contextlib.closing(DiskConversion(file, bootstrap, replay, reset_log=False)) as conversion:
+        eventually(lambda: conversion.step(may_compete=True), "the disk is converted", timeout_s=120)
+
+    assert calls == [replay.index - 1]
+    assert not config_differences(case, replay.config)

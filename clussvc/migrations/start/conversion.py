@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Final
 
 import structlog
@@ -80,6 +80,7 @@ def _force(
     on_wait: Callable[[str], None],
 ) -> Bootstrap | None:
     """Begin a new log by force. Returns None if the listed nodes need no force, or have done so already."""
+    _refuse_older_peers(file, bootstrap, replay)
     term, entry = (stored.log.term, stored.log.index) if stored.log is not None else (0, replay.index)
     own = StoredState(term=term, entry=entry, index=replay.index, config=replay.converted())
     require_conversion(file)
@@ -94,6 +95,21 @@ def _force(
     return installation.finish(file, fresh)
 
 
+def _refuse_older_peers(file: NodeConfig, bootstrap: Bootstrap, replay: Replay) -> None:
+    """Raise ClusterError(``force-refused``) if a node of an earlier release answers, because that is not lost."""
+    with contextlib.closing(Peers(file, bootstrap, replay.config)) as peers:
+        peers.start()
+        while not peers.allow_conversion:
+            if peers.older:
+                raise ClusterError(
+                    "force-refused",
+                    f"an earlier release runs on {peers.names(peers.older)}; nothing was changed. Stop the service "
+                    "there, install this release, and start all nodes without force",
+                )
+            peers.announce(None)
+            time.sleep(POLL_S)
+
+
 class _Wait:
     """The wait for a state at a supported level: from the voters, from the quorum disk, or from a running peer."""
 
@@ -103,15 +119,7 @@ class _Wait:
         self._file = file
         self._stored = stored
         self._level = replay.config.level if replay.config is not None else None
-        self._members = dict(bootstrap.members)
-        if replay.config is not None:
-            self._members = {node.id: (node.name, node.addresses, node.port) for node in replay.config.nodes.values()}
-        addresses = {
-            node: tuple((address, port) for address in hosts)
-            for node, (_, hosts, port) in self._members.items()
-            if node != file.node_id
-        }
-        self._peers = Peers(file, addresses)
+        self._peers = Peers(file, bootstrap, replay.config)
         self._raft = RaftConversion(file, stored, replay, self._peers)
         self._disk = DiskConversion(file, bootstrap, replay, reset_log=reset_log) if bootstrap.quorum.on_disk else None
 
@@ -121,7 +129,8 @@ class _Wait:
             self._peers.start()
             if self._disk is not None:
                 stack.callback(self._disk.close)
-            report_from_s = time.monotonic() + LISTEN_S
+            on_wait(f"{self._file.node} has data of an earlier release, and is looking for the other nodes.")
+            report_from_s = time.monotonic() + 2 * LISTEN_S
             reported = ""
             while (state := self._step()) is None:
                 if time.monotonic() >= report_from_s and (reason := self._reason()) != reported:
@@ -135,7 +144,7 @@ class _Wait:
             raise ClusterError(
                 "node-evicted",
                 f"this node was evicted from the cluster {self._file.cluster} (according to "
-                f"{self._names([self._peers.evicted_by])}); run 'cluster node force-cleanup {self._file.node}'",
+                f"{self._peers.names([self._peers.evicted_by])}); run 'cluster node force-cleanup {self._file.node}'",
             )
         offered = self._peers.offered
         if offered is not None and self._may_follow(offered):
@@ -153,7 +162,7 @@ class _Wait:
         return state.index > self._stored.index and self._stored.damage is None and self._raft.accepted is None
 
     def _reason(self) -> str:
-        older = self._names(self._peers.older)
+        older = self._peers.names(self._peers.older)
         if older and self._level is not None and self._level < LEVEL_MIN:
             return (
                 f"{self._file.node} stays out of the cluster and has changed nothing: the cluster is at functional "
@@ -171,10 +180,10 @@ class _Wait:
         waits = f"{self._file.node} is waiting to convert the data of an earlier release"
         if self._disk is not None:
             return f"{waits}, and needs the quorum disk for that. {self._disk.problem}".rstrip()
-        absent = self._names(self._raft.voters - {*self._peers.statuses, NodeId(self._file.node_id)})
+        absent = self._peers.names(self._raft.voters - {*self._peers.statuses, NodeId(self._file.node_id)})
         if absent:
-            return f"{waits}, and needs a majority for that. Install this release on {absent}, and start it. {force}"
-        return f"{waits}, and needs a majority of nodes whose logs are intact for that. Start the others. {force}"
-
-    def _names(self, nodes: Iterable[int]) -> str:
-        return ", ".join(self._members[node][0] if node in self._members else f"node {node}" for node in sorted(nodes))
+            return (
+                f"{waits}, and needs a majority for that. It has no contact with {absent}: make sure that this release "
+                f"is installed and started there. {force}"
+            )
+        return f"{waits}, and is agreeing on that with the other nodes. Only those with an intact log count."

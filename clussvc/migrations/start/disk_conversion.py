@@ -17,6 +17,8 @@ from clussvc.migrations.start.stored_state import Replay
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import base_timing, disk_timing
+from clussvc.quorum.disk.owner import ConversionInterrupted
+from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.setup.bootstrap import Bootstrap, next_boot
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
@@ -41,7 +43,11 @@ class DiskConversion:
 
     def step(self, *, may_compete: bool) -> State | None:
         """Compete for the disk or refrain from it, and return the state on it once this node has won it."""
-        if self._failure is not None:
+        if isinstance(self._failure, ConversionInterrupted) and not self._is_won.is_set():
+            self.close()
+            self._replay.rewind()
+            self._failure = None
+        if self._failure is not None and not self._is_won.is_set():
             message = f"the quorum disk cannot be converted: {self._failure}. Start another node first"
             raise ClusterError("log-unusable", message) from self._failure
         if self._is_won.is_set():
@@ -66,6 +72,7 @@ class DiskConversion:
         file, config = self._file, self._replay.config
         quorum = config.quorum if config is not None else self._bootstrap.quorum
         profile = config.timing.profile if config is not None else self._bootstrap.profile
+        built_in_declarations()  # Importing the types would outlast a short disk lease.
         own = config.nodes.get(NodeId(file.node_id)) if config is not None else None
         return DiskLogThread(
             node_id=file.node_id,

@@ -105,10 +105,9 @@ def save_state(file: NodeConfig, state: State, stored: StoredNode, replay: Repla
             known = replayed.entry
     before = replay.unconverted
     is_whole = known >= max(newest, stored.index)
-    if is_whole and before is not None and list(before.recent) == list(state.config.recent):
-        records = upgrade(before, built_in_declarations()).records if before.level < state.config.level else ()
-        entries += history_entries(state.index, _now_ms(), records)
-    else:
+    if before is not None and before.level < LEVEL_MIN and state.config.level == LEVEL_MAX:
+        entries += history_entries(state.index, _now_ms(), upgrade(before, built_in_declarations()).records)
+    if not is_whole or before is None or list(before.recent) != list(state.config.recent):
         entries += gap_entries(state.index, state.config, _now_ms())
     _save(file, state.index, state.config, entries)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -31,10 +31,13 @@ from clussvc.quorum.change_notice import (
     StateChunk,
     split_state,
 )
+from clussvc.setup.bootstrap import Bootstrap
+from clussvc.setup.forced_start import ForceQuorumMessage
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.waiting import refuse_join, streams_before_start
 
 MESSAGE_BYTES_MAX: Final = 2 * CHUNK_BYTES
+_MESSAGES: Final = Status | GenerationNotice | StateChunk | ForceQuorumMessage
 LISTEN_S: Final = 3.0
 """How long a running peer may need to connect and to show its release."""
 REQUEST_PAUSE_S: Final = (0.25, 10.0)
@@ -73,9 +76,16 @@ class _Peer:
 class Peers:
     """The other nodes. Messages arrive on the transport's thread."""
 
-    def __init__(self, file: NodeConfig, addresses: Mapping[int, tuple[tuple[str, int], ...]]) -> None:
+    def __init__(self, file: NodeConfig, bootstrap: Bootstrap, config: Config | None) -> None:
         self._cluster_id = file.cluster_id
-        self._addresses = addresses
+        self._members = dict(bootstrap.members)
+        if config is not None:
+            self._members = {node.id: (node.name, node.addresses, node.port) for node in config.nodes.values()}
+        self._addresses = {
+            node: tuple((address, port) for address in hosts)
+            for node, (_, hosts, port) in self._members.items()
+            if node != file.node_id
+        }
         self._lock = threading.Lock()
         self._peers: dict[NodeId, _Peer] = {}
         """The connected peers."""
@@ -105,6 +115,10 @@ class Peers:
         """Close the connections."""
         self._streams.stop()
 
+    def names(self, nodes: Iterable[int]) -> str:
+        """Return the names of these nodes for a message."""
+        return ", ".join(self._members[node][0] if node in self._members else f"node {node}" for node in sorted(nodes))
+
     @property
     def statuses(self) -> dict[NodeId, Status]:
         """The latest status of each peer that waits."""
@@ -130,17 +144,18 @@ class Peers:
             return False
         return all(peer.is_upgraded and peer.since_s <= connected_by_s for peer in running)
 
-    def announce(self, status: Status) -> None:
-        """Send this node's status to all peers, and ask those that do not wait for their state."""
+    def announce(self, status: Status | None) -> None:
+        """Send this node's status, if any, to all peers, and ask those that do not wait for their state."""
         now_s = time.monotonic()
         with self._lock:
             peers = dict(self._peers)
         for node, peer in peers.items():
-            self._send(node, FrameKind.FORCE, status)
+            if status is not None:
+                self._send(node, FrameKind.FORCE, status)
             if peer.status is None and now_s >= peer.request_at_s:
                 peer.request_at_s = now_s + peer.request_pause_s
                 peer.request_pause_s = min(2 * peer.request_pause_s, REQUEST_PAUSE_S[1])
-                self._send(node, FrameKind.QUORUM, GenerationNotice(generation=NO_GENERATION))
+                self._send(node, FrameKind.QUORUM, GenerationNotice(generation=NO_GENERATION, level=LEVEL_MAX))
 
     def propose(self, node: NodeId, ballot: Ballot, state: State) -> None:
         """Send the state of this node's ballot. The chunks carry the round in place of a generation."""
@@ -165,7 +180,7 @@ class Peers:
         if kind not in (FrameKind.FORCE, FrameKind.QUORUM):
             return
         try:
-            message = codec.decode_one_of(Status | GenerationNotice | StateChunk, payload, MESSAGE_BYTES_MAX)
+            message = codec.decode_one_of(_MESSAGES, payload, MESSAGE_BYTES_MAX)
             if isinstance(message, StateChunk):
                 self._receive_chunk(NodeId(sender), kind, message)
                 return

@@ -22,6 +22,7 @@ from clussvc.global_update.apply.replicas.outdated_history import await_position
 from clussvc.global_update.updates import Proposal
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
+from clussvc.migrations.dismissal import is_dismissal
 from clussvc.migrations.start.detection import has_earlier_database
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -57,6 +58,8 @@ class Replay(ReplicatedState):
         self.unconverted = config
         """The last configuration that came from the log. Unlike ``config``, a conversion does not replace it."""
         self._is_exact = True
+        self._conversion: tuple[int, Config, bytes] | None = None
+        """The index and the configuration that were last converted, and the result."""
 
     @property
     def config(self) -> Config | None:
@@ -76,7 +79,17 @@ class Replay(ReplicatedState):
         return upgrade(self._config, built_in_declarations()).config
 
     def snapshot(self) -> bytes:
-        return codec.encode_config(self.converted()) if self.needs_conversion else super().snapshot()
+        if self._config is None or not self.needs_conversion:
+            return super().snapshot()
+        if self._conversion is None or self._conversion[1] is not self._config:
+            self._conversion = self.index, self._config, codec.encode_config(self.converted())
+        return self._conversion[2]
+
+    def rewind(self) -> None:
+        """Return to the state before the last conversion. That is kept, so that another attempt needs no time."""
+        assert self._conversion is not None
+        self.index, self._config, _ = self._conversion
+        self._is_exact = False
 
     def snapshot_for_reset(self) -> bytes:
         return codec.encode_config(await_positions(self.converted())) if self._config is not None else b""
@@ -134,6 +147,8 @@ def read_node(file: NodeConfig, bootstrap: Bootstrap) -> StoredNode:
     generation = bootstrap.quorum.generation
     saved = _read_database(file)
     saved_index = saved[0] if saved is not None else 0
+    if saved is not None and is_dismissal(saved[1]):
+        saved = None
     log, damage = None, None
     if bootstrap.quorum.replicated and bootstrap.log_made:
         try:

@@ -65,6 +65,10 @@ RESET_INDEX_JUMP = 1_000_000
 """Increase of the index when a damaged log is reset. It exceeds anything that another node can have applied."""
 
 
+class ConversionInterrupted(Exception):
+    """This node has converted the log, but lost the disk meanwhile. Its state may never have reached the disk."""
+
+
 class DiskOwner:
     """Runs this node's disk tasks, both as a candidate and as the owner."""
 
@@ -128,6 +132,7 @@ class DiskOwner:
         """A node that claims to be the owner while this node's disk lease is valid."""
         self._rewrite_due = False
         """Whether the disk may be missing entries that this node has written as its owner."""
+        self._has_converted = False
 
     # --- calls from QuorumDiskLog -------------------------------------------------------------------------------------
 
@@ -332,6 +337,8 @@ class DiskOwner:
             raise
 
     def _take_over(self, location: LogLocation | None) -> Task:
+        if self._has_converted:
+            raise ConversionInterrupted
         if location is not None:
             try:
                 yield from self._reader.read(location)
@@ -349,6 +356,7 @@ class DiskOwner:
             self.retire()
             return
         if self._applied.state.needs_conversion:
+            self._has_converted = True
             self._applied.restore(self._applied.index + 1, self._applied.state.snapshot())
         yield from self.writer.write_snapshot(location, generation=0, area=2 * self._slots.mine.pair)
         if self._lease.role is not DiskRole.TAKING_OVER:

@@ -7,6 +7,7 @@ and prints how each run ends. ``step SCENARIO`` continues each only to the end o
 import contextlib
 import json
 import sys
+from dataclasses import replace
 
 from clussvc import api, codec
 from clussvc.admin.handlers import cluster as cluster_handler
@@ -21,6 +22,7 @@ class Coordinator:
     def __init__(self, scenario):
         self.scenario = scenario
         self.world = Breaking()
+        self.world.access._config = replace(self.world.access.config(), level=4)  # Both releases support it.
         if scenario == "failed-update":
             self.world.machines.replies["NODE1", "update"] = FAILED
         if scenario == "failback":
