@@ -76,7 +76,7 @@ def test_group_is_online_with_the_address_of_its_owner(by_owners):
     [
         (sequencer, "is_subnet_missing", lambda _: False, False),
         (sequencer, "dispensable", lambda missing, _: set(missing), False),
-        (status, "without_spares", lambda _, resources: resources, False),
+        (status, "without_spares", lambda resources: resources, False),
         (alternatives, "dispensable", lambda *_: set(), True),
     ],
     ids=["foreign address fails", "last alternative is spare", "idle address counts", "owners of all must agree"],
