@@ -24,8 +24,8 @@ def in_past_tense(because: str) -> str:
     """Return the reason for a group's placement as the continuation of a sentence about the group."""
     who, moved, rest = because.partition(" moved it")
     if moved and " " not in who:  # The name of an account must keep its case.
-        because = f"it was moved by {who}{rest}"
-    return because.replace("an administrator brings it online", "an administrator brought it online")
+        return f"it was moved by {who}{rest}"
+    return because
 
 
 def health_fault(node: str, problem: str) -> str:

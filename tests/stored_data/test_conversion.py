@@ -26,6 +26,7 @@ from tests.stored_data.comparison import config_differences, missing_changes
 from tests.stored_data.machine import ROOT, node_file
 
 DYING_SERVICE = Path(__file__).with_name("dying_service.py")
+KILLED = ("0.1.0/raft-unequal", "0.1.0/disk-behind", "0.5.0/level0-raft-finished-crash")
 
 
 def stored_files(cluster, node):
@@ -150,7 +151,7 @@ def survives_kills_at(name, step):
 
 
 @pytest.mark.suite("releases")
-@pytest.mark.parametrize("name", ["0.1.0/raft-unequal", "0.1.0/disk-behind", "0.5.0/level0-raft-finished-crash"])
+@pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.xdist_group(name)) for name in KILLED])
 def test_the_conversion_can_be_killed_at_every_step(name):
     steps = list(itertools.takewhile(lambda step: survives_kills_at(name, step), itertools.count(1)))
     assert steps

@@ -72,6 +72,8 @@ class ConversionInterrupted(Exception):
 class DiskOwner:
     """Runs this node's disk tasks, both as a candidate and as the owner."""
 
+    _has_converted = False
+
     def __init__(
         self,
         node: NodeId,
@@ -132,7 +134,6 @@ class DiskOwner:
         """A node that claims to be the owner while this node's disk lease is valid."""
         self._rewrite_due = False
         """Whether the disk may be missing entries that this node has written as its owner."""
-        self._has_converted = False
 
     # --- calls from QuorumDiskLog -------------------------------------------------------------------------------------
 
