@@ -151,6 +151,7 @@ def survives_kills_at(name, step):
 
 
 @pytest.mark.suite("releases")
+@pytest.mark.timeout(2_400)  # It forms a cluster for each of about 20 steps.
 @pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.xdist_group(name)) for name in KILLED])
 def test_the_conversion_can_be_killed_at_every_step(name):
     steps = list(itertools.takewhile(lambda step: survives_kills_at(name, step), itertools.count(1)))

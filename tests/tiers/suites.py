@@ -99,7 +99,7 @@ SUITES = (
     _with_servers("adapters", "all", "the longest tests of resource types", 9),
     _with_servers("console", "all", "the other pages of the console, in a browser", 3),
     _with_servers("cluster", "all", "the other tests of real clusters", 19),
-    _with_servers("releases", "all", "clusters with the previous release; stored data of all", 35),
+    _with_servers("releases", "all", "clusters with the previous release; stored data of all", 40),
     _with_servers("guides", "all", "every guide, command by command", 8),
     _with_servers("mariadb", "all", "faults, settings and adoption of replicated MariaDB", 3),
     _scripted(
