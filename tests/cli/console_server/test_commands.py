@@ -25,6 +25,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
 from clussvc.model.errors import ClusterError
 from clussvc.packages import discovery
+from cluster_cli import routing
 from cluster_cli.commands import declaration, kinds
 from cluster_cli.commands.declaration import all_commands, commands_of
 from cluster_cli.console import confinement
@@ -261,7 +262,7 @@ def test_the_equivalent_command_has_the_same_values(subject, text):
         words = shlex.split(line)[1:]
         parsed = program.parameters(words)
 
-        assert program.recognizes(words), line
+        assert routing.is_linux_style(words), line
         for parameter in texts:
             assert parsed[parameter.name] == ((text,) if parameter.many else text), line
 

@@ -421,7 +421,7 @@ def burst_turns(arrivals: list[tuple[int, object]], deadline_ms: int = 1_000) ->
 
 
 def own_change(index: int, author: Author = ROOT) -> Committed:
-    proposal = SimpleNamespace(proposer=1, author=author)
+    proposal = SimpleNamespace(proposer=1, author=author, at_ms=0)
     return Committed(index=index, proposal=proposal, config=CONFIG, refusal=None, records=())
 
 
