@@ -68,9 +68,9 @@ class Database:
 
     def create(self, *values: str, settings: str = "", **properties: str) -> None:
         """Create the database, bring it online on NODE1, and create the clients' tables."""
-        made = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}", *values
+        log = f"log={properties.pop('LogFile', '')}"  # The nodes share /var/log.
+        made = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}", log, *values
         self.command("group", GROUP, "/create", "/template:postgresql-ha", *made)
-        properties.setdefault("LogFile", "")  # The nodes share /var/log.
         properties |= {"Access": RULE, **({"Settings": settings} if settings else {})}
         self.command("res", f"{GROUP} Replica", "/priv", *(f"{name}={value}" for name, value in properties.items()))
         self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60")

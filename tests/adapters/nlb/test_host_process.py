@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any
@@ -54,7 +55,7 @@ def facts(**private: Any) -> dict[str, Any]:
         "ask": "facts",
         "node": "NODE1",
         "private": PRIVATE | private,
-        "up": ["NODE1", "NODE2"],
+        "up": ["NODE1"],
         "online": [],
         "key": KEY,
         "seed": "cd" * 32,
@@ -226,20 +227,29 @@ def test_addresses_and_rules_can_change_while_running(process: Process) -> None:
 
 def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> None:
     """Another host is online but sends no heartbeats. This host takes no traffic until a client frame arrives."""
-    process.send(facts() | {"sharing": ["NODE1", "NODE2"]})
-    wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it founds a cluster")
+
+    def has_state(state: str) -> bool:
+        for claim in process.ask(ask="outbox")["claims"]:
+            process.ask(ask="verdict", verdict="granted", **claim["receipt"])
+        return process.ask(ask="status")["hosts"][0]["state"] == state
+
+    both = {"up": ["NODE1", "NODE2"], "sharing": ["NODE1", "NODE2"]}
+    process.send(facts() | both)
+    wait_until(lambda: has_state("stopped"), "it founds a cluster")
     assert "no heartbeats from host 2, which should be online" in process.ask(ask="status")["hosts"][0]["because"]
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
-    client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 15)
-    assert "default" == process.ask(ask="status")["hosts"][0]["state"]
+    with ThreadPoolExecutor(1) as pool:
+        connecting = pool.submit(process.cable.there.call, socket.create_connection, ("192.0.2.10", 80), 15)
+        wait_until(lambda: has_state("default"), "it ignores the client")
+        client = connecting.result()
     for each in (client, server):
         each.close()
 
     # A host that an administrator has stopped is not expected.
-    process.send(facts(HostStates=["NODE1 stop"]) | {"sharing": ["NODE1", "NODE2"]})
-    wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it does not stop")
-    process.send(facts(HostStates=["NODE2 stop"]) | {"sharing": ["NODE1", "NODE2"]})
-    wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it waits for a stopped host")
+    process.send(facts(HostStates=["NODE1 stop"]) | both)
+    wait_until(lambda: has_state("stopped"), "it does not stop")
+    process.send(facts(HostStates=["NODE2 stop"]) | both)
+    wait_until(lambda: has_state("default"), "it waits for a stopped host")
 
 
 def test_desired_states_in_the_facts_are_applied(process: Process) -> None:

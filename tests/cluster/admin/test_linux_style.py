@@ -65,7 +65,7 @@ def test_names_that_look_like_commands_or_options(run):
     run("group create move")
     try:
         assert re.search("move +Offline +NODE3", run("group move move NODE3"))
-        assert re.search("move +NODE3 +Offline", run("group move"))
+        assert re.search("move +NODE3 +Offline", run("group move /status"))
     finally:
         run("group delete move")
 

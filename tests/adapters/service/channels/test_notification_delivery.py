@@ -49,20 +49,20 @@ def web_server(status=200, location="/new"):
 @pytest.mark.parametrize("status", [301, 302, 307, 308])
 def test_a_redirect_is_followed_with_the_body(status):
     with web_server(status) as (address, requests):
-        deliver("NotifyWebhook", f"http://{address}/old", "C", EVENTS, "")
+        deliver("NotifyWebhook", f"http://{address}/old", "C", EVENTS, "", {})
     assert requests[1] == ("POST", "/new", True, None)
 
 
 @pytest.mark.parametrize(("location", "why"), [("http://localhost:{port}/new", "final URL"), ("/old", "more than")])
 def test_a_redirect_to_another_host_or_in_a_loop_is_a_failure(location, why):
     with web_server(301, location) as (address, requests), pytest.raises(ValueError, match=why):
-        deliver("NotifyWebhook", f"http://{address}/old", "C", EVENTS, "")
+        deliver("NotifyWebhook", f"http://{address}/old", "C", EVENTS, "", {})
     assert {path for _, path, *_ in requests} == {"/old"}
 
 
 def test_credentials_in_the_url_become_basic_authentication():
     with web_server() as (address, requests):
-        deliver("NotifyWebhook", f"http://ann:p%40ss@{address}/", "C", EVENTS, "")
+        deliver("NotifyWebhook", f"http://ann:p%40ss@{address}/", "C", EVENTS, "", {})
     assert requests == [("POST", "/", True, "Basic YW5uOnBAc3M=")]
 
 
