@@ -86,13 +86,14 @@ def test_a_primary_continues_its_term_or_never_commits_again(pair: Pair) -> None
     pair.in_sync = ("NODE1", "NODE2")
     pair.start(pair.leader, epoch=3)
     pair.answer(pair.driver.wait(SyncSetRequested))  # The new term.
+    pair.answer(pair.driver.wait(SyncSetRequested))  # The new timeline.
     assert ONLINE is pair.driver.wait_state(pair.leader, ONLINE, FAILED).state
 
     def removal(epoch: int, nodes=("NODE1",)) -> SyncSetRequested:
         """Return the request under this epoch, which may have arrived before the report of the resource's state."""
 
         def requests() -> list[SyncSetRequested]:
-            received = pair.driver.received(SyncSetRequested)
+            received = [request for request in pair.driver.received(SyncSetRequested) if not request.timeline]
             return [request for request in received if (request.epoch, request.nodes) == (epoch, nodes)]
 
         wait_until(requests, f"the primary asks under epoch {epoch}")
