@@ -18,7 +18,7 @@ from benchmarks.planning import placement
 from benchmarks.support.usage import usage_of
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.records import HistoryEntry, Record
 from cluster_cli.console.api import GROUPS_SHOWN
 from cluster_cli.lab.lab import Lab, Node

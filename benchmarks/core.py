@@ -27,8 +27,6 @@ from clussvc.core.events import (
     coalesce_reports,
 )
 from clussvc.core.node import NodeCore
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import Batch, CreateCluster, CreateGroup, OnlineGroup, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
@@ -41,8 +39,10 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.settings import LAN
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.service.runtime import EVENTS_PER_TURN_MAX
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import Batch, CreateCluster, CreateGroup, OnlineGroup, Update
 
 WALL_MS = 1_767_225_600_000
 NODE = NodeId(1)

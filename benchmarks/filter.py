@@ -37,8 +37,8 @@ from typing import Any, Final
 from benchmarks.support.machine import machine
 from clussvc.model.ids import HostId
 from clussvc.nlb.bucket_map import BUCKETS_COMPATIBLE, BUCKETS_LARGE, bucket_counts, empty_map, next_map
-from clussvc.nlb.filter.binding import XdpFilter, build
 from clussvc.nlb.packets.filter_table import FrameVerdict, RuleBuckets
+from clussvc.system.packet_filter.binding import XdpFilter, build
 from tests.packets.frames import ACK, SYN, Packet
 from tests.packets.tables import table
 

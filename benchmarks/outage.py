@@ -31,8 +31,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.model.settings import AUTO, PROFILES
+from clussvc.state.nodes.lease_policy import STEPS_MS
 from cluster_cli.lab.cluster import GROUP, WEB_SERVER
 from cluster_cli.lab.lab import Lab, Probe, eventually
 from cluster_cli.lab.probe import longest_gap

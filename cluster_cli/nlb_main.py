@@ -12,12 +12,12 @@ import sys
 import click
 
 from clussvc.model.reports import Report
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.session import FAILURES, Session, report_of
 from cluster_cli import streams
 from cluster_cli.cluster_exe.execution import BAD_SYNTAX, exit_code
 from cluster_cli.cluster_exe.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import parse, usage
-from cluster_cli.output import render
-from cluster_cli.session import FAILURES, Session, report_of
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import importlib
 import sys
 
+from clussvc.admin.packages import discovery
 from clussvc.model.errors import ClusterError
-from clussvc.packages import discovery
-from cluster_cli import templates
-from cluster_cli.commands.declaration import commands_of
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands import templates
+from clussvc.plugin.commands.declaration import commands_of
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.verbs.aliases import is_reserved
 
 

@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from clussvc import api
-from clussvc.packages.discovery import broken, manifest_of
-from clussvc.packages.scope import jobs_of, require_own
-from clussvc.resources.types.manifests import Manifest
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from clussvc.admin.packages.discovery import broken, manifest_of
+from clussvc.admin.packages.scope import jobs_of, require_own
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
+from clussvc.resources.manifests import Manifest
 
 _HANDLED_ELSEWHERE = ("clussvc", "cluster_cli", "click")
 """The packages whose exceptions are refusals or control flow, which the front ends handle."""

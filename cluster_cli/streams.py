@@ -8,7 +8,7 @@ import io
 import sys
 from collections.abc import Iterator
 
-from cluster_cli.output.render import printable
+from clussvc.plugin.commands.output.render import printable
 
 
 def prepare() -> None:

@@ -305,14 +305,14 @@ made_from() { # Prints a hash of the inputs of .venv.
     {
         printf '%s\n' "$root"
         "$venv/bin/python" -c 'import sys; print(sys.version)' 2>/dev/null || printf 'no python\n'
-        (cd "$root" && sha256sum pyproject.toml requirements.lock clussvc/native/*.[ch] clussvc/nlb/filter/*.[ch] clussvc/nlb/filter/core/*.[ch])
+        (cd "$root" && sha256sum pyproject.toml requirements.lock clussvc/system/native/*.[ch] clussvc/system/packet_filter/*.[ch] clussvc/system/packet_filter/core/*.[ch])
     } | sha256sum | cut -d ' ' -f 1
 }
 
 is_compiled() { # Succeeds if every library of "ext-modules" in pyproject.toml exists.
     local name
     for name in _native _commit_guard _durable_metadata _mariadb_reply_gate _rpcbind_redirect _syncops_directory; do
-        compgen -G "$root/clussvc/native/$name*.so" >/dev/null || return 1
+        compgen -G "$root/clussvc/system/native/$name*.so" >/dev/null || return 1
     done
 }
 
@@ -386,8 +386,8 @@ build_venv() {
     # Prefer a plain .pth entry: setuptools' editable finder adds 20 ms to every start of Python.
     [[ $("$venv/bin/python" -m pip install --help) != *--config-settings* ]] || plain=(--config-settings editable_mode=compat)
     pip_install --editable . "${plain[@]}"
-    "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
-    is_compiled || fail "a library in clussvc/native was not built; remove $venv, then run the command again"
+    "$venv/bin/python" -c 'import clussvc.system.native' || fail "the extension was built but cannot be loaded"
+    is_compiled || fail "a library in clussvc/system/native was not built; remove $venv, then run the command again"
     made_from >"$stamp.new"
     mv "$stamp.new" "$stamp"
 }

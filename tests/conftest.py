@@ -9,9 +9,9 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
-from clussvc import masking
-from clussvc.linux.process.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
+from clussvc.system import masking
+from clussvc.system.process.cgroups import ControlGroup, own_group
 from cluster_cli.lab.lab import Node
 from tests import preloaded
 

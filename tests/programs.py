@@ -5,7 +5,7 @@ import os
 import re
 import shutil
 
-from clussvc.resources.sdk.apparmor import SECURITY_FS
+from clussvc.plugin.sdk.apparmor import SECURITY_FS
 
 
 def usable(program, path=None):

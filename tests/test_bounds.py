@@ -12,7 +12,7 @@ from collections.abc import Collection
 from pathlib import Path
 
 import clussvc
-from clussvc.configdb import tables
+from clussvc.consensus.database import tables
 from clussvc.model.config import Config
 from tests.syntax_trees import nodes_of, parse, shares_trees
 

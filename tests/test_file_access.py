@@ -21,11 +21,11 @@ CHECKED = (
     *sorted(
         str(path.relative_to(ROOT)) for path in (ROOT / "clussvc/resources/types").iterdir() if path.name[0] != "_"
     ),
-    "clussvc/resources/sdk",
-    "clussvc/replication",
+    "clussvc/plugin/sdk",
+    "clussvc/plugin/replica_admin",
     "clussvc/monitor/checkpoints.py",
     "clussvc/monitor/displaced_files.py",
-    "clussvc/linux/archives.py",
+    "clussvc/system/archives.py",
     "clussvc/service/queries/resource_logs",
     "resource_scripts",
     "examples/static-site/clussvc_static_site",

@@ -118,7 +118,7 @@ def test_lock_file_covers_the_dependencies():
 
 
 def test_source_avoids_calls_that_portable_pythons_lack():
-    """clussvc.linux.syscalls has replacements for them."""
+    """clussvc.system.syscalls has replacements for them."""
     lacking = re.compile(r"\b(?:os|signal)(?:\.| import .*\b)(?:pidfd_|memfd_|MFD_|P_PIDFD)")
     users = [
         str(path.relative_to(ROOT))

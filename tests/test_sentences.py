@@ -1,6 +1,6 @@
 """Code acts on codes and fields, never on a sentence that the product wrote.
 
-Facts that a released format holds only as text are read in ``clussvc.compat``, and their wording must stay.
+Facts that a released format holds only as text are read in ``clussvc.model.sentences``, and their wording must stay.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from tests.sentence_searches import Sources
 pytestmark = syntax_trees.shares_trees
 
 ROOT = Path(__file__).resolve().parent.parent
-READERS = ("clussvc/compat/", "clussvc/groups/reporting/conditional.py", "clussvc/model/resources/failures.py")
+READERS = ("clussvc/model/sentences/", "clussvc/groups/reporting/conditional.py", "clussvc/model/resources/failures.py")
 """The modules that may read sentences. The second defines the format of a stored failure."""
 IMPORTERS = "cluster_cli/importers/"
 """They read the configuration of other products, and quote it in their messages."""

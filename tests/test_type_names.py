@@ -7,7 +7,7 @@ import functools
 
 import pytest
 
-from clussvc.resources.types.catalogue import BUILT_IN
+from clussvc.plugin.sdk.catalogue import BUILT_IN
 from tests import syntax_trees
 from tests.test_layers import MODULES, is_within
 
@@ -26,7 +26,7 @@ MAY_NAME_TYPES = (
     "cluster_cli.commands.administration.importing",
     "clussvc.service.agents.installed",
     "cluster_cli.lab",
-    "cluster_cli.templates",
+    "clussvc.plugin.commands.templates",
     # Compatibility with earlier releases and with cluster.exe.
     "clussvc.migrations.configuration",
     "clussvc.model.aliases",
@@ -34,7 +34,7 @@ MAY_NAME_TYPES = (
     # Network Load Balancing is a subsystem, which its type only starts and stops.
     "clussvc.nlb",
     "clussvc.admin.handlers.nlb",
-    "clussvc.global_update.apply.farm_events",
+    "clussvc.state.apply.farm_events",
     "cluster_cli.nlb",
     # The rest of Scheduled Task, and its record of runs, which planned stops read.
     f"{TYPES}.task",
@@ -43,9 +43,9 @@ MAY_NAME_TYPES = (
     # The cluster's own address and name are resources of fixed types, as in MSCS.
     "clussvc.model.resources.cluster_address",
     # What a deploy token may change is decided in one place, so that no type can grant itself more.
-    "clussvc.deployment.handler.access",
+    "clussvc.rollouts.deployment.handler.access",
     # Hooks and one-off commands run outside a monitor, with the code of the types that have them.
-    "clussvc.deployment.node",
+    "clussvc.rollouts.deployment.node",
     # The public interface offers Leadership as a base class.
     "clussvc.plugin.replication",
 )
@@ -53,8 +53,8 @@ PROVIDER_KINDS = "clussvc.model.resources.traits"
 """It defines the names under which any address and any disk can be requested. Types of packages can stand for them."""
 
 HOMONYMS = {
-    ("clussvc.quorum.devices.stores.objects", "container"),  # Azure's word for a bucket.
-    ("clussvc.linux.host.distribution", "postgresql"),  # A package, which users' scripts may ask about.
+    ("clussvc.consensus.devices.stores.objects", "container"),  # Azure's word for a bucket.
+    ("clussvc.system.host.distribution", "postgresql"),  # A package, which users' scripts may ask about.
 }
 
 

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.storage.unmounting import SHUTDOWN, WITHOUT_LOG
+from clussvc.system.storage.unmounting import SHUTDOWN, WITHOUT_LOG
 from cluster_cli.lab.lab import Node
 
 SIZE: Final = "16G"

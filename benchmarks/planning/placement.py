@@ -11,15 +11,15 @@ import statistics
 import time
 from dataclasses import replace
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import NodeDown, Proposal
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import NodeDown, Proposal
 
 NODES, GROUPS, RESOURCES, REPEATS = 8, 300, 1_000, 21
 NOW_MS = 1_767_225_600_000

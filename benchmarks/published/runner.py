@@ -23,7 +23,7 @@ from typing import Any, Final
 from benchmarks.published import results
 from benchmarks.published.results import Result, Revision, Row
 from benchmarks.support.machine import ROOT, machine
-from clussvc.linux.process.procfs import environment_of, other_processes
+from clussvc.system.process.procfs import environment_of, other_processes
 from cluster_cli.lab.cgroups import remove_groups
 
 LANES: Final = 4

@@ -11,10 +11,10 @@ from clussvc import api
 from clussvc.api.requests import QueryType, plain
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import POLL, REQUEST
-from clussvc.global_update.object_values import ALTERNATIVES, FILES, POSSIBLE_OWNERS
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.user_input.known_settings import SETTINGS
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.object_values import ALTERNATIVES, FILES, POSSIBLE_OWNERS
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from typing import Final
 
 from clussvc.admin.server import AdminServer
 from clussvc.service.gc_scheduler import GcScheduler
-from clussvc.service.priority import SWITCH_S
+from clussvc.system.process.priority import SWITCH_S
 from tests.cli.fake_access import FakeAccess
 
 MEMORY_BYTES_MAX: Final = 8 << 30

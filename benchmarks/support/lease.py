@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.model.settings import AUTO_START_MS, auto_timing
+from clussvc.state.nodes.lease_policy import STEPS_MS
 from tests.lab.cluster import Cluster
 
 QUIET_PERIOD_S: Final = 2

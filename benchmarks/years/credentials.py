@@ -6,7 +6,7 @@ import subprocess
 from typing import Final
 
 from benchmarks.years.setting import Setting
-from clussvc.comms.authority import expiry_of
+from clussvc.consensus.transport.authority import expiry_of
 from cluster_cli.lab.lab import Node
 from cluster_cli.lab.private_dirs import SHARED
 

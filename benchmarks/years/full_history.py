@@ -24,12 +24,12 @@ from typing import Final
 
 from benchmarks.startup import CLUSTER, time_once
 from clussvc.admin.client import CommandRefused, connect
-from clussvc.configdb.store import SqliteConfigStore
-from clussvc.global_update.object_values import PRIVATE
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.config import Group, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.states import ResourceState
+from clussvc.state.object_values import PRIVATE
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cli.fake_access import FakeAccess
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
 from clussvc.diagnostics.validate.claims import claim_conflicts, conflict_remedy, describe_conflict, describe_unchecked
@@ -14,8 +15,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind, Declared, parse_claim
 from clussvc.model.resources.resource_type import TypeDeclaration, complete_private, missing_values
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.resources.known_types import find_type
 
 
 def claim_refusal(

@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, caller_by_uid
-from clussvc.global_update.apply.credentials.certificates import is_revoked
-from clussvc.global_update.updates import RevokeCertificate
-from clussvc.linux.syscalls import boottime_s
 from clussvc.model.config import Config
+from clussvc.state.apply.credentials.certificates import is_revoked
+from clussvc.state.updates import RevokeCertificate
+from clussvc.system.syscalls import boottime_s
 
 SESSIONS_MAX: Final = 1_000
 PER_USER_MAX: Final = 100

@@ -86,7 +86,7 @@ class TlsEndpoint:
         import ssl
 
         from clussvc.admin.roles import subject_uris
-        from clussvc.tls import client_context
+        from clussvc.system.tls import client_context
 
         context = client_context()
         try:

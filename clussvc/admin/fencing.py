@@ -7,10 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from clussvc.global_update.updates import RecordFencing, Update
-from clussvc.linux.syscalls import monotonic_ms
-from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
-from clussvc.membership.fencing import fenced_update, level_name
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Flag, Listed, Message, Suggestion
@@ -18,11 +15,14 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
+from clussvc.quorum.membership.fencing import fenced_update, level_name
+from clussvc.state.nodes.fence_levels import device_defect, disabled_devices, fence_levels
+from clussvc.state.updates import RecordFencing, Update
+from clussvc.system.syscalls import monotonic_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import FenceDeviceRow
-    from clussvc.fencing.agents import AgentMetadata
+    from clussvc.monitor.fencing.agents import AgentMetadata
 
 MANUAL_TIMEOUT_MS: Final = 40_000
 """Timeout per device while a client waits for the answer. The client gives up after 60 s."""

@@ -11,27 +11,27 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.impact import consequences
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply, config_after
-from clussvc.global_update.expectations import IS_STAYING, digest_of
-from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.object_values import config_objects
-from clussvc.global_update.secret_values import wholly_secret
-from clussvc.global_update.updates import Batch, Proposal, Update, flattened
 from clussvc.groups.impact.indirect_stops import may_stop_groups
 from clussvc.groups.impact.values import Impact, with_risks
 from clussvc.groups.reporting.what_if import WhatIf
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Report
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.security.secrets import SECRET_PROPERTIES
-from clussvc.nlb.farm_state import farms
-from clussvc.ports import ClusterAccess
-from clussvc.replication.rules.exclusions import has_modes
-from clussvc.replication.rules.risks import replication_risks
+from clussvc.state import updates
+from clussvc.state.apply.entry import apply, config_after
+from clussvc.state.expectations import IS_STAYING, digest_of
+from clussvc.state.farm_state import farms
+from clussvc.state.format_versions import allowed_at_level
+from clussvc.state.object_values import config_objects
+from clussvc.state.replication.exclusions import has_modes
+from clussvc.state.replication.risks import replication_risks
+from clussvc.state.secret_values import wholly_secret
+from clussvc.state.updates import Batch, Proposal, Update, flattened
+from clussvc.system.syscalls import wall_ms
 
 _STOPPING_PROPERTIES: Final = frozenset({"enabled", "persistentstate", "nodeconditions", "maxinstances", "nodeweight"})
 """The common properties that can stop a group by themselves. Dependencies and capacity do so through the planner."""

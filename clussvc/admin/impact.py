@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.constraints import move_refusal
 from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid, ready_target
-from clussvc.compat.details import is_step_of
 from clussvc.diagnostics.prediction import Loss
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
-from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.task_runs import with_run_cautions
 from clussvc.groups.impact.values import Caution, Impact
@@ -30,15 +29,16 @@ from clussvc.groups.reporting.what_if import (
     project,
     readiness_warnings,
 )
-from clussvc.linux.syscalls import wall_ms
-from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.traits import Capability
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.addresses import foreign_address_warning
-from clussvc.resource_manager.hooks.views import ClusterView, ResourceView
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.model.sentences.details import is_step_of
+from clussvc.quorum.membership.links.description import find_cuts
+from clussvc.state.hooks.views import ClusterView, ResourceView
+from clussvc.state.resources.addresses import foreign_address_warning
+from clussvc.state.resources.known_types import has_capability
+from clussvc.state.updates import StopNode, Update
+from clussvc.system.syscalls import wall_ms
 
 
 def consequences(

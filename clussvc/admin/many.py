@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final, cast
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.rights.lost_users import lost_user_refusal
 from clussvc.admin.checks.rights.violations import violation_refusal
@@ -21,9 +22,19 @@ from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.api.requests import Change, Plain
-from clussvc.codec import encode_proposal
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import (
+from clussvc.model.config import Config, FenceDevice
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import RequestId
+from clussvc.model.messages import Flag, Message, without_outcome
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.model.records import NOBODY, Author
+from clussvc.model.reports import Report, bad_argument
+from clussvc.model.security.risks import Risk, RiskKind
+from clussvc.model.security.secrets import masked_text
+from clussvc.quorum.membership.self_fencing import SELF_FENCING_TOPIC
+from clussvc.state.apply.entry import apply
+from clussvc.state.resources.checkpoints import FORMER_TOPIC
+from clussvc.state.updates import (
     AddDependency,
     AddPossibleOwner,
     Batch,
@@ -37,19 +48,8 @@ from clussvc.global_update.updates import (
     Update,
     flattened,
 )
-from clussvc.linux.syscalls import wall_ms
-from clussvc.membership.self_fencing import SELF_FENCING_TOPIC
-from clussvc.model.config import Config, FenceDevice
-from clussvc.model.errors import ClusterError
-from clussvc.model.ids import RequestId
-from clussvc.model.messages import Flag, Message, without_outcome
-from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.model.records import NOBODY, Author
-from clussvc.model.reports import Report, bad_argument
-from clussvc.model.security.risks import Risk, RiskKind
-from clussvc.model.security.secrets import masked_text
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.checkpoints import FORMER_TOPIC
+from clussvc.system.codec import encode_proposal
+from clussvc.system.syscalls import wall_ms
 
 _READ_ONLY_METHODS: Final = (
     "redactor",

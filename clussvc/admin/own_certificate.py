@@ -17,7 +17,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from clussvc.linux.files import replace_file
+from clussvc.system.files import replace_file
 
 CERTIFICATE: Final = "certificate.pem"
 AUTHORITY: Final = "ca.pem"

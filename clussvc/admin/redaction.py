@@ -7,9 +7,9 @@ import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.global_update.secret_values import with_placeholder_secrets
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -17,12 +17,12 @@ from clussvc.model.resources.config_check import ConfigCheck, Remark
 from clussvc.model.security.redaction import Redactor, secrets_quoted_in, texts_of_property
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, is_secret_parameter
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
-from clussvc.ports import ClusterAccess
+from clussvc.state.secret_values import with_placeholder_secrets
 
 if TYPE_CHECKING:
-    from clussvc.fencing.agents import AgentMetadata
-from clussvc.resource_manager.hooks.calls import Answer, HookCall
-from clussvc.resource_manager.known_types import type_of
+    from clussvc.monitor.fencing.agents import AgentMetadata
+from clussvc.state.hooks.calls import Answer, HookCall
+from clussvc.state.resources.known_types import type_of
 
 MESSAGE_LENGTH_MAX: Final = 16_000
 """Limit on the length of a message, which is cut before most of it is redacted.

@@ -45,6 +45,7 @@ import Pyro5.server
 import Pyro5.socketutil
 
 from clussvc.admin import chunking
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.admission import MEDIUM_BYTES_MAX, SMALL_BYTES_MAX, Admission, Lanes
 from clussvc.admin.handlers.base import Handler, is_locked_out
 from clussvc.admin.handlers.registry import HANDLERS, make_handlers
@@ -53,21 +54,20 @@ from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, op
 from clussvc.admin.views import dto
 from clussvc.admin.wire import DEFAULT_SOCKET, MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 from clussvc.api.support import json_steps
-from clussvc.linux.connection_table import ConnectionTable, shut_down
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.net.freebind import listen_early
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.cluster_address import ClusterHosts, cluster_hosts
-from clussvc.ports import ClusterAccess
-from clussvc.tls import load_keys, named_context, server_context
+from clussvc.system.connection_table import ConnectionTable, shut_down
+from clussvc.system.net import rtnetlink
+from clussvc.system.net.freebind import listen_early
+from clussvc.system.tls import load_keys, named_context, server_context
 
 log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 64
 """Connection limit of each listener, counted separately for authenticated and unauthenticated connections.
 
-A further connection evicts an idle one; see :mod:`clussvc.linux.connection_table`.
+A further connection evicts an idle one; see :mod:`clussvc.system.connection_table`.
 """
 HANDSHAKE_S = 5.0
 """Timeout for the TLS handshake, and again for the first message."""

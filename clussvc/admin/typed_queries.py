@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
+from clussvc.admin.access import ClusterAccess
+from clussvc.api.engine.typed_state import from_json, to_json
 from clussvc.api.requests import Plain
-from clussvc.operations.typed_state import from_json, to_json
-from clussvc.ports import ClusterAccess
 
 Q = TypeVar("Q")
 A = TypeVar("A")

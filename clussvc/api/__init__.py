@@ -18,6 +18,7 @@ from clussvc.api.requests import DECLARED, MODULES, WORDS, Declaration
 if TYPE_CHECKING:
     from clussvc.api import cluster as cluster
     from clussvc.api import configuration as configuration
+    from clussvc.api import deployment as deployment
     from clussvc.api import event_stream as event_stream
     from clussvc.api import fence as fence
     from clussvc.api import group as group
@@ -28,13 +29,12 @@ if TYPE_CHECKING:
     from clussvc.api import nlb as nlb
     from clussvc.api import node as node
     from clussvc.api import operation as operation
+    from clussvc.api import patch as patch
     from clussvc.api import resource as resource
     from clussvc.api import resource_type as resource_type
     from clussvc.api import self_fence as self_fence
     from clussvc.api import token as token
     from clussvc.api import upkeep as upkeep
-    from clussvc.deployment import requests as deployment
-    from clussvc.patching import requests as patch
 
     __all__ = ["declarations", "deployment", "find", "patch"]
 else:

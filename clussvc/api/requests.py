@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, Named
 
 from clussvc.api.support.risks import OUTAGE, Risks
 from clussvc.api.support.roles import Role
-from clussvc.resources.types.manifests import BUILT_IN
+from clussvc.resources.manifests import BUILT_IN
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -39,16 +39,12 @@ MODULES: Final = {
     "Token": ".token",
     "Nlb": ".nlb",
     **{manifest.object: f"{manifest.package}.requests" for manifest in BUILT_IN if manifest.object},
-    "Deployment": "clussvc.deployment.requests",
+    "Deployment": ".deployment",
     "Operation": ".operation",
-    "Patch": "clussvc.patching.requests",
+    "Patch": ".patch",
 }
 """The module of each object, except those of installed packages."""
-WORDS: Final = {
-    **{name: module[1:] for name, module in MODULES.items() if module.startswith(".")},
-    "Deployment": "deployment",
-    "Patch": "patch",
-}
+WORDS: Final = {name: module[1:] for name, module in MODULES.items() if module.startswith(".")}
 """The name of each object in :mod:`clussvc.api` and in routes, except the objects that have a manifest."""
 
 Plain = dict[str, Any]
@@ -107,7 +103,7 @@ class Change(NamedTuple):
 
 
 class Start(NamedTuple):
-    """A request that starts an operation (:mod:`clussvc.operations`). Its result is the operation's row."""
+    """A request that starts an operation (:mod:`clussvc.api.engine`). Its result is the operation's row."""
 
     object: str
     method: str
@@ -192,8 +188,8 @@ class StartType(Declaration, Generic[P]):
         super().__init__(object_, function, role, risks)
         self.accepted_by = accepted_by or role
         """The lowest role that may accept the operation's risks."""
-        package = function.__module__.rpartition(".")[0] if module.startswith(".") else "clussvc.operations.kinds."
-        self.module = package + module
+        package = function.__module__.rpartition(".")[0] if module.startswith(".") else "clussvc.api.engine.kinds."
+        self.module = module if module.startswith("clussvc.") else package + module
         """The module of the plan and the steps. A name with a leading dot is relative to the declaring package."""
         self.secret = secret + transient
         """The arguments that are or may contain secrets."""

@@ -10,9 +10,9 @@ import hashlib
 import itertools
 from typing import Final
 
-from clussvc import codec
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.system import codec
 
 MARK_REQUESTS: Final = 8
 """Number of request ids in a history mark. One is not enough, because a client may repeat a request on both sides of a

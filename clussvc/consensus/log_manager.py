@@ -16,10 +16,10 @@ from typing import Final
 
 import structlog
 
-from clussvc import codec
-from clussvc.comms.wire import FrameKind
+from clussvc.admin.access import Done, Outcome, OutcomeKind
 from clussvc.consensus.engines import LogEngine
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
+from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.actions import (
     AddLogMember,
     RemoveLogMember,
@@ -35,7 +35,6 @@ from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
-from clussvc.ports import Done, Outcome, OutcomeKind
 from clussvc.quorum.change_notice import (
     CHUNK_BYTES,
     NO_GENERATION,
@@ -44,6 +43,7 @@ from clussvc.quorum.change_notice import (
     StateChunk,
     split_state,
 )
+from clussvc.system import codec
 
 LINGER_S = 2.0
 """How long the old log keeps running. Its quorum disk is also released during this time."""

@@ -8,18 +8,18 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable
 
-from clussvc import codec
 from clussvc.consensus import lineage
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.global_update.apply.entry import Applied, apply, cluster_exists
-from clussvc.global_update.apply.replicas.outdated_history import await_positions
-from clussvc.global_update.updates import CreateCluster, Proposal
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
-from clussvc.quorum.non_voters import non_voters
+from clussvc.state.apply.entry import Applied, apply, cluster_exists
+from clussvc.state.apply.replicas.outdated_history import await_positions
+from clussvc.state.nodes.non_voters import non_voters
+from clussvc.state.updates import CreateCluster, Proposal
+from clussvc.system import codec
 
 _INDEX = struct.Struct("<Q")
 

@@ -8,21 +8,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from clussvc.global_update.proposals import Propose as Propose
-from clussvc.global_update.proposals import Reply as Reply
-from clussvc.membership.fencing import FenceOrder
-from clussvc.membership.heartbeat_sender import SendHeartbeats as SendHeartbeats
+from clussvc.groups.resources.monitor_session import CommandMonitor as CommandMonitor
+from clussvc.groups.resources.monitor_session import StartMonitor as StartMonitor
+from clussvc.groups.resources.monitor_session import StopMonitor as StopMonitor
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
 from clussvc.model.settings import Timing
 from clussvc.model.voting.witness import Witness
+from clussvc.quorum.membership.fencing import FenceOrder
+from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats as SendHeartbeats
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness
-from clussvc.resource_manager.monitor_session import CommandMonitor as CommandMonitor
-from clussvc.resource_manager.monitor_session import StartMonitor as StartMonitor
-from clussvc.resource_manager.monitor_session import StopMonitor as StopMonitor
+from clussvc.state.proposals import Propose as Propose
+from clussvc.state.proposals import Reply as Reply
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from clussvc.autonomy.held import HeldInstances, Standing
 from clussvc.core.context import NodeContext
-from clussvc.global_update.notice_queue import NoticeQueue
-from clussvc.global_update.updates import ReportAutonomousRun
+from clussvc.groups.autonomy.held import HeldInstances, Standing
 from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.groups.resources.monitor_session import MonitorSession
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import KILLED_KEY, WarningChanged
 from clussvc.model.states import ResourceState
 from clussvc.model.view import HeldResourceView
-from clussvc.resource_manager.monitor_session import MonitorSession
+from clussvc.state.notice_queue import NoticeQueue
+from clussvc.state.updates import ReportAutonomousRun
 
 
 class Autonomy:

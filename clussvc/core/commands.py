@@ -5,13 +5,13 @@ from __future__ import annotations
 from clussvc.core.context import NodeContext
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
-from clussvc.global_update.format_versions import allowed_at_level, level_of
-from clussvc.global_update.updates import Batch, ConfirmNodeDown, MoveGroup, SaveOperation, SetLevel, SetQuorum, Update
-from clussvc.membership.regroup import level_blocker
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.reports import Report
+from clussvc.quorum.membership.regroup import level_blocker
 from clussvc.quorum.switch import log_switch_blocker
+from clussvc.state.format_versions import allowed_at_level, level_of
+from clussvc.state.updates import Batch, ConfirmNodeDown, MoveGroup, SaveOperation, SetLevel, SetQuorum, Update
 
 
 class CommandChecks:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from clussvc.core.actions import Action, LogRecord
-from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.proposals import ProposalTracker
-from clussvc.global_update.updates import Update
-from clussvc.membership.admission import Admission
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.log_leader import LogLeader
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.admission import Admission
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.quorum.membership.log_leader import LogLeader
+from clussvc.state.format_versions import allowed_at_level
+from clussvc.state.proposals import ProposalTracker
+from clussvc.state.updates import Update
 
 
 class NodeContext:

@@ -1,6 +1,6 @@
 """The coordinator role in the core: the log leader's regroup, group placement, fencing and log membership changes.
 
-The decisions are made in :mod:`clussvc.groups.planning.coordinator` and :mod:`clussvc.membership.fencing`.
+The decisions are made in :mod:`clussvc.groups.planning.coordinator` and :mod:`clussvc.quorum.membership.fencing`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from clussvc.core.events import FenceFinished
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import Batch, CreateCluster, SetVoter, Update
 from clussvc.groups.owner.handover import shutdown_moves
 from clussvc.groups.planning.coordinator import UPDATES_PER_BATCH_MAX, Coordination, coordinate
 from clussvc.groups.planning.draft import PlannedUpdate
@@ -22,17 +21,23 @@ from clussvc.groups.planning.failover_delay import DownTimers
 from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
 from clussvc.groups.planning.replanning import ReplanTrigger
 from clussvc.groups.planning.start_timeout import StartTimeouts
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes, with_pending_fences
-from clussvc.membership.rate_limit import RateLimiter
-from clussvc.membership.regroup import end_waits, outdated_nodes
-from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.states import NodePhase
 from clussvc.quorum.departure import is_shutting_down
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.fencing import (
+    FenceCoordinator,
+    declare_waiting_down,
+    still_fenced_nodes,
+    with_pending_fences,
+)
+from clussvc.quorum.membership.rate_limit import RateLimiter
+from clussvc.quorum.membership.regroup import end_waits, outdated_nodes
+from clussvc.quorum.membership.stall_grace import StallGrace
 from clussvc.quorum.virtual_voter import is_virtual_voter
+from clussvc.state.updates import Batch, CreateCluster, SetVoter, Update
 
 MEMBER_CHANGE_PAUSE_MS = 500
 """Pause between attempts to add or remove a log member. A node that has just started may not be connected yet."""

@@ -10,7 +10,6 @@ from collections.abc import Set
 
 from clussvc.core.context import NodeContext
 from clussvc.core.events import CommandArrived
-from clussvc.global_update import updates
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
@@ -21,7 +20,8 @@ from clussvc.model.states import HealthFault
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import DisksView
 from clussvc.model.win32 import Win32
-from clussvc.quorum.majority import is_majority
+from clussvc.state import updates
+from clussvc.state.nodes.majority import is_majority
 
 _OPERATIONS = (
     *(updates.MoveGroup, updates.OnlineGroup, updates.OfflineGroup, updates.ClearFailures),

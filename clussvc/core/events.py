@@ -6,12 +6,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, unique
 
-from clussvc.autonomy.permits import PeersConsulted
-from clussvc.global_update.updates import Proposal, Update
-from clussvc.membership.connectivity import LinkStatus
-from clussvc.membership.heartbeat import ReceivedHeartbeat
-from clussvc.membership.node_health import NodeProbeResult
-from clussvc.membership.peer_addresses import Endpoint
+from clussvc.groups.autonomy.permits import PeersConsulted
+from clussvc.groups.resources.monitor_session import ResourcesReleased
 from clussvc.model.config import Config
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import NodeId, RequestId
@@ -19,8 +15,12 @@ from clussvc.model.monitor_messages import MonitorReport, ResourceReported
 from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.messages import DiskEvent
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat
+from clussvc.quorum.membership.node_health import NodeProbeResult
+from clussvc.quorum.membership.peer_addresses import Endpoint
 from clussvc.quorum.witness import WitnessAnswered
-from clussvc.resource_manager.monitor_session import ResourcesReleased
+from clussvc.state.nodes.connectivity import LinkStatus
+from clussvc.state.updates import Proposal, Update
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,6 +1,6 @@
 """Node health in the core: withdraws a faulty node, and reports problems with nodes and links.
 
-The rules are in :mod:`clussvc.membership.node_health` and :mod:`clussvc.membership.link_diagnosis`.
+The rules are in :mod:`clussvc.quorum.membership.node_health` and :mod:`clussvc.quorum.membership.link_diagnosis`.
 """
 
 from __future__ import annotations
@@ -14,25 +14,31 @@ from clussvc.core.links import LinkSupervisor
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.updates import NodeDown, ReportNodeFault
 from clussvc.groups.planning.indispensable import is_indispensable
-from clussvc.membership.link_diagnosis import (
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.reports import Severity
+from clussvc.model.states import HealthFault, NodePhase
+from clussvc.model.view import Channel, LinkFault
+from clussvc.quorum.membership.link_diagnosis import (
     SHOW_AFTER_MS,
     LinkDiagnosis,
     LogLag,
     diagnose_self,
     unhealthy_nodes,
 )
-from clussvc.membership.links.description import NodeLabel, describe_clone
-from clussvc.membership.links.history import LinkHistory
-from clussvc.membership.links.matrix import lost_after_ms
-from clussvc.membership.links.working_set import settle_ms
-from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum, report_after_ms
-from clussvc.model.config import Config
-from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.reports import Severity
-from clussvc.model.states import HealthFault, NodePhase
-from clussvc.model.view import Channel, LinkFault
+from clussvc.quorum.membership.links.description import NodeLabel, describe_clone
+from clussvc.quorum.membership.links.history import LinkHistory
+from clussvc.quorum.membership.links.matrix import lost_after_ms
+from clussvc.quorum.membership.links.working_set import settle_ms
+from clussvc.quorum.membership.node_health import (
+    LogContact,
+    NodeHealth,
+    NodeProbeResult,
+    SurvivorQuorum,
+    report_after_ms,
+)
+from clussvc.state.updates import NodeDown, ReportNodeFault
 
 EVENTS_MAX = 64
 """The number of events that may wait for the log. Further ones go to the service log."""

@@ -6,13 +6,13 @@ from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import Batch, ReportNodeFault, SetClusterProperties
-from clussvc.membership.heartbeat_sender import HeartbeatPayload, HeartbeatSender
-from clussvc.membership.timing_trial import TimingTrial
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.heartbeat_sender import HeartbeatPayload, HeartbeatSender
+from clussvc.quorum.membership.timing_trial import TimingTrial
+from clussvc.state.updates import Batch, ReportNodeFault, SetClusterProperties
 
 
 class HeartbeatControl:
@@ -33,7 +33,7 @@ class HeartbeatControl:
         return self.sender.version(context.config, settled=settled, now_ms=context.now_ms)
 
     def send(self, lease_until_ms: int) -> None:
-        """Renew the heartbeat payload if that is due; see :mod:`clussvc.membership.heartbeat_sender`."""
+        """Renew the heartbeat payload if that is due; see :mod:`clussvc.quorum.membership.heartbeat_sender`."""
         context, health, disk, admission = self._context, self._health, self._quorum.disk, self._context.admission
         grants_until_ms = disk.grants_until_ms if disk is not None else 0
         payload = HeartbeatPayload(
@@ -81,7 +81,7 @@ class HeartbeatControl:
         self._trial.timing_changed(old, new, now_ms)
 
     def check_timing_trial(self) -> None:
-        """Revert a timing profile that cannot sustain a lease; see :mod:`clussvc.membership.timing_trial`."""
+        """Revert a timing profile that cannot sustain a lease; see :mod:`clussvc.quorum.membership.timing_trial`."""
         context, trial = self._context, self._trial
         if not trial.running:
             return

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.core.context import NodeContext
-from clussvc.global_update.updates import ReportInterruption
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.outages.interruptions import INTERRUPTIONS_MAX, Interruption, InterruptionKind
 from clussvc.model.states import NodePhase
+from clussvc.state.updates import ReportInterruption
 
 PAUSE_MS_MIN: Final = 1_000
 """A shorter pause is reported only if it costs the lease."""

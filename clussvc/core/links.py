@@ -1,6 +1,6 @@
 """Links in the core: their state, the coordinator's handover and exclusions, and the notes in heartbeats.
 
-The rules are in :mod:`clussvc.membership.links.working_set`.
+The rules are in :mod:`clussvc.quorum.membership.links.working_set`.
 """
 
 from __future__ import annotations
@@ -10,21 +10,27 @@ from collections.abc import Mapping, Set
 from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import SetVoter
 from clussvc.groups.planning.indispensable import holds_movable_group, is_indispensable
-from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
-from clussvc.membership.link_diagnosis import SHOW_AFTER_MS
-from clussvc.membership.links.description import describe_faults
-from clussvc.membership.links.matrix import LinkMatrix, lost_after_ms, observe_links
-from clussvc.membership.links.working_set import CutOffNodes, Durations, FailingConnections, Probation, find_handover
-from clussvc.membership.node_health import withdraw_after_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LinkFault
-from clussvc.quorum.majority import is_majority
+from clussvc.quorum.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
+from clussvc.quorum.membership.link_diagnosis import SHOW_AFTER_MS
+from clussvc.quorum.membership.links.description import describe_faults
+from clussvc.quorum.membership.links.matrix import LinkMatrix, lost_after_ms, observe_links
+from clussvc.quorum.membership.links.working_set import (
+    CutOffNodes,
+    Durations,
+    FailingConnections,
+    Probation,
+    find_handover,
+)
+from clussvc.quorum.membership.node_health import withdraw_after_ms
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import voter_sets
+from clussvc.state.nodes.majority import is_majority
+from clussvc.state.updates import SetVoter
 
 PADDING_INTERVAL_MS = 500
 

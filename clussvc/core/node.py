@@ -24,7 +24,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``outage``        when the node stopped serving, and the report of that
 ================  ======================================================================
 
-The phases of a node are defined in :mod:`clussvc.membership.admission`. Invariants:
+The phases of a node are defined in :mod:`clussvc.quorum.membership.admission`. Invariants:
 
 * Resources are started only in MEMBER, under an assignment read from the log, and while the lease is valid. The lease
   is checked against the current time before every event. Autonomous instances are exempt from all three.
@@ -39,7 +39,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import assert_never
 
-from clussvc.autonomy.permits import PeersConsulted
 from clussvc.core.actions import Action, FenceSelf, PeerAddress, PrepareLastWill, Propose, Reply, SwitchLog, UseTiming
 from clussvc.core.commands import CommandChecks
 from clussvc.core.context import NodeContext
@@ -80,14 +79,9 @@ from clussvc.core.shutdown import STOP_REASON, StopSequence
 from clussvc.core.tie_fencing import TieFencing
 from clussvc.core.timing import TimingMonitor
 from clussvc.core.unfencing import Unfencing
-from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
-from clussvc.global_update.recent_requests import recent_refusal
-from clussvc.global_update.updates import CreateCluster
+from clussvc.groups.autonomy.permits import PeersConsulted
 from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, unsupported_reason
-from clussvc.membership.heartbeat_sender import returned_after_ms, short_lease_ms
-from clussvc.membership.log_leader import LogLeader
-from clussvc.membership.node_health import NodeProbeResult
-from clussvc.membership.peer_addresses import Endpoint
+from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
@@ -105,9 +99,15 @@ from clussvc.quorum.disk.messages import (
     DiskRewritten,
     YieldDisk,
 )
+from clussvc.quorum.membership.heartbeat_sender import returned_after_ms, short_lease_ms
+from clussvc.quorum.membership.log_leader import LogLeader
+from clussvc.quorum.membership.node_health import NodeProbeResult
+from clussvc.quorum.membership.peer_addresses import Endpoint
 from clussvc.quorum.switch import log_switch_blocker
 from clussvc.quorum.witness import WitnessAnswered
-from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR
+from clussvc.state.proposals import Decided, Dropped, ProposalResult
+from clussvc.state.recent_requests import recent_refusal
+from clussvc.state.updates import CreateCluster
 
 _ROUTINE_EVENTS = Tick, HeartbeatsReceived
 """The events that need no handler. An idle node gets no others."""

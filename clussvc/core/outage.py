@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from clussvc.core.context import NodeContext
 from clussvc.core.interruptions import InterruptionReporter
-from clussvc.global_update.updates import ReportNodeOutage
-from clussvc.membership.heartbeat import Heartbeat
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.outages.interruptions import InterruptionKind
 from clussvc.model.outages.node import OpenOutage
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.heartbeat import Heartbeat
+from clussvc.state.updates import ReportNodeOutage
 
 PURPOSE = "outage"
 

@@ -7,14 +7,14 @@ from collections.abc import Mapping
 from clussvc.core.actions import PeerAddress, PingNetworks, SendQuorumChange, SetPeers
 from clussvc.core.context import NodeContext
 from clussvc.core.events import InterfacesChanged, PeerMoved
-from clussvc.global_update.updates import ReportInterfaces
-from clussvc.membership.interface_reports import InterfaceReporter
-from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
-from clussvc.membership.rate_limit import RateLimiter
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, Severity
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership.interface_reports import InterfaceReporter
+from clussvc.quorum.membership.peer_addresses import Endpoint, PeerAddresses
+from clussvc.quorum.membership.rate_limit import RateLimiter
+from clussvc.state.updates import ReportInterfaces
 
 QUORUM_CHANGE_PAUSE_MS = 500
 """Minimum interval between notices to a node that still uses an old replicated log."""
@@ -169,7 +169,7 @@ class PeerNetwork:
         self._context.log("node.addresses-refused", message, 0, Severity.ERROR)
 
     def report_interfaces(self, config: Config) -> None:
-        """Propose the state of this node's interfaces; see :mod:`clussvc.membership.interface_reports`."""
+        """Propose the state of this node's interfaces; see :mod:`clussvc.quorum.membership.interface_reports`."""
         context = self._context
         if not self._interfaces.due(context.now_ms):
             return

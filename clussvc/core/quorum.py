@@ -9,10 +9,6 @@ from dataclasses import replace
 
 from clussvc.core.actions import ReleaseQuorumDisk, SeekQuorumDisk, UseQuorum, UseWitnessDecision, WatchWitness
 from clussvc.core.context import NodeContext
-from clussvc.global_update.updates import ReportNodeFault
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.links.matrix import LinkMatrix
-from clussvc.membership.links.working_set import Durations
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
@@ -36,10 +32,14 @@ from clussvc.quorum.disk.messages import (
 from clussvc.quorum.disk.owner import RESET_INDEX_JUMP
 from clussvc.quorum.disk_ownership import DiskOwnership
 from clussvc.quorum.lease import QuorumLease
-from clussvc.quorum.majority import votes_needed
-from clussvc.quorum.non_voters import may_own_quorum_disk
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.links.matrix import LinkMatrix
+from clussvc.quorum.membership.links.working_set import Durations
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.witness import WitnessAnswered, WitnessClient
+from clussvc.state.nodes.majority import votes_needed
+from clussvc.state.nodes.non_voters import may_own_quorum_disk
+from clussvc.state.updates import ReportNodeFault
 
 _NOT_SEEKING = SeekQuorumDisk(wanted=False, client_networks=1)
 """The request that a newly opened quorum disk log assumes: do not acquire the disk."""

@@ -5,32 +5,21 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import assert_never
 
-from clussvc.autonomy.permits import PeersConsulted
 from clussvc.core.actions import FenceSelf, LogRecord
 from clussvc.core.autonomy import Autonomy
 from clussvc.core.context import NodeContext
 from clussvc.core.events import MonitorReported, ResourcesReported
-from clussvc.global_update.notice_queue import NoticeQueue
-from clussvc.global_update.updates import (
-    Batch,
-    EndedSuspension,
-    GroupReleased,
-    Overlap,
-    ReportOverlaps,
-    ReportStates,
-    ReportStops,
-    ReportSuspensions,
-    RequestFailover,
-    SaveCheckpoint,
-    SetResourceProperties,
-    Update,
-)
+from clussvc.groups.autonomy.permits import PeersConsulted
 from clussvc.groups.owner.exposure import UnsuspendableGroups
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, LEFTOVERS, OverlapTracker
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX, OwnedGroups
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension_queue import SuspensionQueue
+from clussvc.groups.resources.monitor_pool import is_autonomous
+from clussvc.groups.resources.monitor_session import MonitorSession, ResourcesReleased, log_record_of
+from clussvc.groups.resources.property_changes import PropertyChanges
+from clussvc.groups.resources.sync_set_proposals import SyncSetProposals
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId, ResourceId
 from clussvc.model.monitor_messages import (
@@ -52,11 +41,22 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.reports import Report, Severity
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
-from clussvc.resource_manager.checkpoints import is_checkpoint
-from clussvc.resource_manager.monitor_pool import is_autonomous
-from clussvc.resource_manager.monitor_session import MonitorSession, ResourcesReleased, log_record_of
-from clussvc.resource_manager.property_changes import PropertyChanges
+from clussvc.state.notice_queue import NoticeQueue
+from clussvc.state.resources.checkpoints import is_checkpoint
+from clussvc.state.updates import (
+    Batch,
+    EndedSuspension,
+    GroupReleased,
+    Overlap,
+    ReportOverlaps,
+    ReportStates,
+    ReportStops,
+    ReportSuspensions,
+    RequestFailover,
+    SaveCheckpoint,
+    SetResourceProperties,
+    Update,
+)
 
 STATE_REPORT = "report"
 """The key (``purpose``) under which the proposal tracker follows reports of resource states."""

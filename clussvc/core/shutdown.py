@@ -12,18 +12,15 @@ If quorum would end without the stopping nodes, the cluster shuts down (docs/dec
 
 from __future__ import annotations
 
-from clussvc.compat.details import HANDED_OVER
 from clussvc.core.actions import FenceSelf, LogRecord, StopService
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.stops import kill_record
-from clussvc.global_update.updates import NodeDown, ReportStops, StopNode
 from clussvc.groups.owner.handover import awaits_remote_stop, groups_to_stop, shutdown_reason
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX
-from clussvc.membership.admission import STOP_TIMEOUT_MS
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.sentences.details import HANDED_OVER
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.departure import (
     can_keep_quorum,
@@ -33,6 +30,9 @@ from clussvc.quorum.departure import (
     relies_on_witness,
     staying_nodes,
 )
+from clussvc.quorum.membership.admission import STOP_TIMEOUT_MS
+from clussvc.state.stops import kill_record
+from clussvc.state.updates import NodeDown, ReportStops, StopNode
 
 STOP_REASON = "the service was asked to stop"
 

@@ -10,12 +10,12 @@ from clussvc.core.context import NodeContext
 from clussvc.core.events import CommandArrived, FenceFinished
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import ConfirmNodeDown
-from clussvc.membership.fencing import FenceOrder
 from clussvc.model import reports
 from clussvc.model.reports import Severity
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker, OwnState
+from clussvc.quorum.membership.fencing import FenceOrder
 from clussvc.quorum.witness import WitnessAnswered
+from clussvc.state.updates import ConfirmNodeDown
 
 ADMISSION_WAIT_MS = 20_000
 """How long a /confirmdown that has broken the tie waits for this node to be admitted."""

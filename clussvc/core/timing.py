@@ -1,6 +1,6 @@
 """Timing measurements in the core: stall reports, and this node's part in the timing profile ``auto``.
 
-The decisions are made in :mod:`clussvc.membership.adaptive`.
+The decisions are made in :mod:`clussvc.quorum.membership.adaptive`.
 """
 
 from __future__ import annotations
@@ -11,11 +11,17 @@ from typing import Final
 from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
 from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby, slow_group_without_wait
-from clussvc.membership.adaptive.delays import Delay
-from clussvc.membership.adaptive.meter import DelayMeter
-from clussvc.membership.adaptive.policy import (
+from clussvc.model.config import Config, Node
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
+from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership.adaptive.delays import Delay
+from clussvc.quorum.membership.adaptive.meter import DelayMeter
+from clussvc.quorum.membership.adaptive.stalls import StallLog, describe_stall
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat
+from clussvc.quorum.membership.round_trips import round_trip_ms
+from clussvc.state.nodes.lease_policy import (
     HARMLESS_MS,
     STEPS_MS,
     LeaseNeed,
@@ -27,13 +33,7 @@ from clussvc.membership.adaptive.policy import (
     need_for_witness,
     wanted_lease,
 )
-from clussvc.membership.adaptive.stalls import StallLog, describe_stall
-from clussvc.membership.heartbeat import ReceivedHeartbeat
-from clussvc.membership.round_trips import round_trip_ms
-from clussvc.model.config import Config, Node
-from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
-from clussvc.model.states import HealthFault, NodePhase
+from clussvc.state.updates import ReportLeaseNeed, ReportStall
 
 REVIEW_MS: Final = 250
 """How often the need is compared with the configuration while no new delay is measured."""

@@ -11,9 +11,9 @@ from clussvc.core.actions import UnfenceSelf
 from clussvc.core.context import NodeContext
 from clussvc.core.events import UnfenceFinished
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.updates import ReportUnfencing
-from clussvc.membership.fencing import REASON_LENGTH_MAX, RETRY_MS
 from clussvc.model.config import Config, FenceDevice
+from clussvc.quorum.membership.fencing import REASON_LENGTH_MAX, RETRY_MS
+from clussvc.state.updates import ReportUnfencing
 
 
 class Unfencing:

@@ -8,7 +8,6 @@ from clussvc.diagnostics.observed import is_current, node_state, observed, unrea
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.diagnostics.rules.sources import find_problems
 from clussvc.diagnostics.snapshot import NO_HISTORY, NO_PROBES, History, Probes, Snapshot
-from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.problems import Health, Problem, worst
@@ -16,7 +15,8 @@ from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView
-from clussvc.resource_manager.alternatives import is_idle
+from clussvc.quorum.membership.links.description import find_cuts
+from clussvc.state.resources.alternatives import is_idle
 
 _IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive", "no-owner")
 

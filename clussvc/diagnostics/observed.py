@@ -24,14 +24,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.autonomy.observation import with_held_instances
-from clussvc.compat.details import is_clean_stop, is_crash_loop
-from clussvc.global_update.result import with_resources
+from clussvc.groups.autonomy.observation import with_held_instances
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
+from clussvc.model.sentences.details import is_clean_stop, is_crash_loop
 from clussvc.model.states import NodePhase, NodeState, ResourceState
 from clussvc.model.view import LiveView
+from clussvc.state.result import with_resources
 
 ADMISSION_MS = 1_000
 """The time that a node gets to read its admission, before its next heartbeat must show it as a member."""

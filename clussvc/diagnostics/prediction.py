@@ -7,24 +7,24 @@ from dataclasses import replace
 from functools import cache
 from typing import Final
 
-from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import all_firm_providers, firm_providers, is_wanted
-from clussvc.global_update.result import with_node
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import NodesDie, Projection, project, quorum_outlook
-from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import bare_reason
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
-from clussvc.recovery import fencing
-from clussvc.recovery.outage import ExpectedOutage
-from clussvc.recovery.starts import PROMOTION_MS, started_resources, unchecked_programs, unmeasured_resources
-from clussvc.recovery.waits import SILENCE_MS_MAX, WaitReason, backlog_ms, waits_in
-from clussvc.replication.rules.exclusions import has_modes
-from clussvc.resource_manager.unprotected_disks import describe_risk, exposed_resources
+from clussvc.quorum.recovery import fencing
+from clussvc.quorum.recovery.outage import ExpectedOutage
+from clussvc.quorum.recovery.starts import PROMOTION_MS, started_resources, unchecked_programs, unmeasured_resources
+from clussvc.quorum.recovery.waits import SILENCE_MS_MAX, WaitReason, backlog_ms, waits_in
+from clussvc.state.constraints.capacity import needs_permission
+from clussvc.state.constraints.dependencies import all_firm_providers, firm_providers, is_wanted
+from clussvc.state.nodes.fence_levels import fence_levels
+from clussvc.state.replication.exclusions import has_modes
+from clussvc.state.resources.unprotected_disks import describe_risk, exposed_resources
+from clussvc.state.result import with_node
 
 UNKNOWNS_MAX: Final = 3
 _WAIT_REASONS: Final = {

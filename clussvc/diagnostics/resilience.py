@@ -8,17 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from clussvc.constraints.availability import may_be_running
-from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
-from clussvc.membership.connectivity import interface_states
-from clussvc.membership.fence_levels import fence_levels, is_fenced_when_lost
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import bare_reason
@@ -26,8 +21,13 @@ from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
-from clussvc.nlb.farm_state import farms
-from clussvc.recovery.outage import ExpectedOutage
+from clussvc.quorum.recovery.outage import ExpectedOutage
+from clussvc.state.constraints.availability import may_be_running
+from clussvc.state.constraints.capacity import needs_permission
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.farm_state import farms
+from clussvc.state.nodes.connectivity import interface_states
+from clussvc.state.nodes.fence_levels import fence_levels, is_fenced_when_lost
 
 NO_SITES = "No node has a site. Set one with: cluster node set NAME Site=NAME"
 VALID_S = 60.0

@@ -13,7 +13,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.claims import Declared
 from clussvc.model.view import LiveView
-from clussvc.resource_manager.hooks.calls import Answer
+from clussvc.state.hooks.calls import Answer
 
 RESTART_PENDING = "restart-pending"
 """The code of the problem that marks a group or resource as waiting for a restart."""

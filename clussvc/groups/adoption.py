@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from clussvc.constraints.dependencies import all_firm_providers, firm_providers, instances_or_self, is_wanted
-from clussvc.global_update.instances import possible_nodes, primary_resources_of, replicas_of
 from clussvc.groups.probing import ADOPT_RUNNING, ProbeResults, adopts, probed_on
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.probes import Activity, Evidence
-from clussvc.resource_manager.dependency import disabled_resources
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.constraints.dependencies import all_firm_providers, firm_providers, instances_or_self, is_wanted
+from clussvc.state.instances import possible_nodes, primary_resources_of, replicas_of
+from clussvc.state.resources.dependency import disabled_resources
+from clussvc.state.resources.known_types import find_type
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.constraints.availability import Availability, availability, may_be_running, unmet_requirement
-from clussvc.constraints.dependencies import firm_providers, instances_or_self
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.states import MoveCause, StateChangeReason
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.state.constraints.availability import Availability, availability, may_be_running, unmet_requirement
+from clussvc.state.constraints.dependencies import firm_providers, instances_or_self
 
 REASON_BY_CAUSE: Final[Mapping[MoveCause, StateChangeReason]] = {
     MoveCause.ADMIN: StateChangeReason.MOVE,

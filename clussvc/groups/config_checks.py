@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.instances import possible_nodes, resource_instances
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
@@ -12,7 +11,8 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.instances import possible_nodes, resource_instances
+from clussvc.state.resources.known_types import find_type
 
 
 def checking_node(config: Config, resource: Resource, here: NodeId) -> NodeId | None:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.resources.clone_state import member_attribute, primary_attribute
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.switchover import DataReport, ReplicaReport, decode_record
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.replication.rules.comparison import Comparison, compare
-from clussvc.replication.rules.sync_set import keeps_sync_set
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.instances import possible_nodes, replicas_of
+from clussvc.state.replication.comparison import Comparison, compare
+from clussvc.state.replication.sync_set import keeps_sync_set
+from clussvc.state.resources.known_types import has_capability
 
 
 def needs_comparison(config: Config, primary: Resource) -> bool:

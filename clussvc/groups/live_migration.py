@@ -13,7 +13,7 @@ from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import LiveMigration
 from clussvc.model.states import CONSTRAINT_CAUSES, ResourceState, StateChangeReason
 from clussvc.quorum.departure import is_shutting_down
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.resources.known_types import find_type
 
 
 def migrating_resources(config: Config, group: Group, resources: Iterable[Resource]) -> list[Resource]:

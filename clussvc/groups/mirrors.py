@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.resources.replicas import MirrorView
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.state.instances import primary_resource_of, replicas_of
+from clussvc.state.resources.known_types import has_capability
 
 _RUNNING = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
 

@@ -10,19 +10,19 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 
-from clussvc.membership.connectivity import (
+from clussvc.model.config import Config, Network, Node, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.traits import Capability
+from clussvc.model.states import InterfaceState
+from clussvc.state.nodes.connectivity import (
     failure_reason,
     interface_states,
     no_problems_reported,
     reported_interface,
     subnets,
 )
-from clussvc.model.config import Config, Network, Node, Resource
-from clussvc.model.ids import NodeId
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.traits import Capability
-from clussvc.model.states import InterfaceState
-from clussvc.resource_manager.known_types import has_capability, type_of
+from clussvc.state.resources.known_types import has_capability, type_of
 
 
 def network_of(config: Config, resource: Resource) -> Network | None:

@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from clussvc.global_update.instances import possible_nodes
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ProviderSpec
 from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, IMAGE, PREPARATION_KIND, PREPARE_COMMAND, Values
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.instances import possible_nodes
+from clussvc.state.resources.known_types import find_type
 
 
 @dataclass(frozen=True)

@@ -9,8 +9,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from clussvc.global_update.apply.ownership import requested_start_node
-from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
@@ -18,7 +16,9 @@ from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.apply.ownership import requested_start_node
+from clussvc.state.instances import primary_resources_of, resource_instances
+from clussvc.state.resources.known_types import find_type
 
 ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
 """The probe results of each node that answered."""

@@ -28,14 +28,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
-from clussvc.compat.details import is_crash_loop, is_restart_due, reports_waiting
-from clussvc.constraints.availability import may_be_running, stopping_dependents
-from clussvc.constraints.dependencies import closure, instances_or_self, is_wanted
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.instances import resource_instances
 from clussvc.groups.owner.deleted import predecessor
 from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summary, resource_summary
 from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait_of
+from clussvc.groups.resources.restart_policy import RESTART_BACKOFF_MS
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.conditions import reload_due_key
@@ -44,6 +40,7 @@ from clussvc.model.resources.failures import (
     failed_operation,
     root_cause,
 )
+from clussvc.model.sentences.details import is_crash_loop, is_restart_due, reports_waiting
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.user_input.programs import (
     LIVENESS_CHECK,
@@ -53,13 +50,16 @@ from clussvc.model.user_input.programs import (
     reload_warning,
 )
 from clussvc.model.view import LiveView
-from clussvc.resource_manager.alternatives import is_idle
-from clussvc.resource_manager.dependency import graph_of, providers_closure
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.availability import may_be_running, stopping_dependents
+from clussvc.state.constraints.dependencies import closure, instances_or_self, is_wanted
+from clussvc.state.instances import resource_instances
+from clussvc.state.paths.implied import (
     members_with_implied,
 )
-from clussvc.resource_manager.restart_policy import RESTART_BACKOFF_MS
+from clussvc.state.resources.alternatives import is_idle
+from clussvc.state.resources.dependency import graph_of, providers_closure
+from clussvc.state.resources.known_types import find_type
 
 FAILURE_STANDS_MS = 1_500
 _QUICK_RESTARTS = sum(delay_ms < FAILURE_STANDS_MS for delay_ms in RESTART_BACKOFF_MS)

@@ -12,13 +12,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import partial
 
-from clussvc.constraints.availability import Availability, unmet_requirement
-from clussvc.constraints.capacity import Usage, demand
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.instances import possible_nodes, primary_resource_of, replicas_of
 from clussvc.groups.switchover import broken_replication, data_obstacle
-from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.failures import failed_operation
@@ -32,7 +26,13 @@ from clussvc.model.resources.ocf_agents import (
 )
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
-from clussvc.replication.rules.exclusions import has_modes, node_options
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.availability import Availability, unmet_requirement
+from clussvc.state.constraints.capacity import Usage, demand
+from clussvc.state.instances import possible_nodes, primary_resource_of, replicas_of
+from clussvc.state.nodes.connectivity import reported_interface
+from clussvc.state.replication.exclusions import has_modes, node_options
 
 
 def is_leadership(config: Config, resource: Resource) -> bool:

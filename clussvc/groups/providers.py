@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from clussvc.constraints.dependencies import named
-from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.groups.networks import client_address, properties_on_node
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
@@ -16,13 +14,15 @@ from clussvc.model.resources.config_check import ABSENT_PATHS
 from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import without_content
-from clussvc.resource_manager.dependency import graph_of, is_optional, providers_closure
-from clussvc.resource_manager.known_types import find_type, has_capability, is_disk, type_of
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.constraints.dependencies import named
+from clussvc.state.instances import replicas_of, resource_instances
+from clussvc.state.paths.implied import (
     members_with_implied,
     mounts_among,
     with_implied,
 )
+from clussvc.state.resources.dependency import graph_of, is_optional, providers_closure
+from clussvc.state.resources.known_types import find_type, has_capability, is_disk, type_of
 
 PROVIDERS_MAX: Final = 64
 """Maximum number of providers that are passed on, nearest first. Real dependency trees are much smaller."""

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.known_types import has_capability, type_of
+from clussvc.state.instances import replicas_of, resource_instances
+from clussvc.state.resources.known_types import has_capability, type_of
 
 _DIRECTORY: Final = "Folder"
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.global_update.instances import primary_resource_of
 from clussvc.groups.replica_users import readers_of
 from clussvc.groups.switchover import last_reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.resources.traits import Capability
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.state.instances import primary_resource_of
+from clussvc.state.resources.known_types import has_capability
 
 
 def server_identity(config: Config, replica: Resource, node: NodeId) -> ServerIdentity | None:

@@ -5,11 +5,11 @@ A node is avoided until a log entry ends its series, so every prediction agrees 
 
 from __future__ import annotations
 
-from clussvc.global_update.updates import ClearInterruptions
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.interruptions import SERIES_GAP_MS, avoided_series, describe_series
 from clussvc.model.service_log.lines import format_time
+from clussvc.state.updates import ClearInterruptions
 
 
 def unstable_nodes(config: Config) -> dict[NodeId, str]:

@@ -15,10 +15,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.instances import primary_resource_of, replicas_of
-from clussvc.global_update.updates import Batch, SetNodeAttributes
 from clussvc.groups.data_comparison import comparison_of, data_report, needs_comparison
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
@@ -35,8 +31,12 @@ from clussvc.model.resources.switchover import (
 )
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
 from clussvc.model.suggestions import advice
-from clussvc.replication.rules.comparison import Comparison
-from clussvc.replication.rules.sync_set import last_primary
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.instances import primary_resource_of, replicas_of
+from clussvc.state.replication.comparison import Comparison
+from clussvc.state.replication.sync_set import last_primary
+from clussvc.state.updates import Batch, SetNodeAttributes
 
 _FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 _SERVING: Final = (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)

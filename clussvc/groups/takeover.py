@@ -12,8 +12,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.instances import replicas_of
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.switchover import last_reports, running_reports
 from clussvc.model.config import Config, Group, Resource
@@ -21,8 +19,10 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.switchover import ReplicaView
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.replication.rules.sync_set import last_primary
-from clussvc.replication.rules.takeover import MOUNT_MISSING, delay_key
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.instances import replicas_of
+from clussvc.state.replication.sync_set import last_primary
+from clussvc.state.replication.takeover import MOUNT_MISSING, delay_key
 
 _OPTIONAL: Final = (MoveCause.ADMIN, MoveCause.FAILBACK)
 

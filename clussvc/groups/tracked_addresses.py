@@ -5,11 +5,11 @@ from __future__ import annotations
 import contextlib
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
+from clussvc.groups.connections.tracker import TrackedAddress
 from clussvc.groups.owner.serving import needed_by_clients
 from clussvc.model.config import Config, Resource
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.connections.settings import resets_connections
-from clussvc.resource_manager.connections.tracker import TrackedAddress
+from clussvc.state.resources.connection_resets import resets_connections
 
 
 def tracked_addresses(config: Config) -> dict[IPv4Address | IPv6Address, TrackedAddress]:

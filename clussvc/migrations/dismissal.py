@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import msgspec
 
-from clussvc import codec
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import WAN
+from clussvc.system import codec
 
 
 def dismissing_snapshot(snapshot: bytes, config: Config, sender: NodeId) -> bytes:

@@ -15,10 +15,10 @@ from typing import Final
 
 from clussvc import api
 from clussvc.admin.client import connect
-from clussvc.linux.process.procfs import entries
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.setup.node_config import DEFAULT_FILE, read_node_config
+from clussvc.system.process.procfs import entries
 
 CALL_TIMEOUT_S: Final = 10.0
 _OLD_PYTHON: Final = re.compile(r".*/clussvc/(0\.[0-4]\.[^/]*)/bin/python[^/]*")

@@ -1,6 +1,6 @@
 """The replicated cluster configuration, which is identical on all nodes at the same index of the replicated log.
 
-It is one immutable value that only :func:`clussvc.global_update.apply.entry.apply` changes. It holds the
+It is one immutable value that only :func:`clussvc.state.apply.entry.apply` changes. It holds the
 administrators' settings, the membership, and group ownership with its epochs. Observations that need no consensus
 (reachability, restart counters) are not part of it.
 
@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.compat.details import pending_properties
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, PropertyValue
@@ -28,6 +27,7 @@ from clussvc.model.resources.resource_type import RegisteredType, TypeFault
 from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
 from clussvc.model.resources.stops import DeletedResource, Kill
 from clussvc.model.security.api_tokens import ApiToken
+from clussvc.model.sentences.details import pending_properties
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import MoveCause, NodeState, ResourceState, StartWait
 from clussvc.model.tags import tagged
@@ -54,7 +54,7 @@ PING_TARGETS = "PingTargets"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Interface:
-    """A node's report about its own address on one network. :mod:`clussvc.membership.connectivity` derives states from
+    """A node's report about its own address on one network. :mod:`clussvc.state.nodes.connectivity` derives states from
     it.
     """
 
@@ -448,7 +448,7 @@ class Resource:
     restart_threshold: int = 3
     restart_period_ms: int = 900_000
     retry_period_on_failure_ms: int | None = None
-    """None lets the owner choose the backoff; see :mod:`clussvc.resource_manager.restart_policy`."""
+    """None lets the owner choose the backoff; see :mod:`clussvc.groups.resources.restart_policy`."""
     pending_timeout_ms: int = 180_000
     required_mounts: tuple[str, ...] = ()
     fencing_required: str = "auto"
@@ -550,7 +550,7 @@ class Checkpoint:
     version: int = 0
     """Incremented on every save."""
     content: str = ""
-    """An opaque archive that only monitors read (:mod:`clussvc.linux.archives`)."""
+    """An opaque archive that only monitors read (:mod:`clussvc.system.archives`)."""
 
 
 @tagged("FenceDevice")
@@ -597,7 +597,7 @@ class JoinToken:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Certificate:
-    """An administrator's certificate; see :mod:`clussvc.global_update.apply.credentials.certificates`."""
+    """An administrator's certificate; see :mod:`clussvc.state.apply.credentials.certificates`."""
 
     name: str
     key: str

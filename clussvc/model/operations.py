@@ -1,6 +1,6 @@
 """The replicated record of an operation: a change of several steps that the service runs to its end.
 
-Field names are part of the stored format. :mod:`clussvc.operations` runs the steps.
+Field names are part of the stored format. :mod:`clussvc.api.engine` runs the steps.
 """
 
 from __future__ import annotations

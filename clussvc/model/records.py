@@ -1,6 +1,6 @@
 """Records of the event history (audit trail).
 
-The records that :func:`~clussvc.global_update.apply.entry.apply` returns are the same on every node and are numbered by
+The records that :func:`~clussvc.state.apply.entry.apply` returns are the same on every node and are numbered by
 their position in the replicated log, so a reader's cursor is valid on any node. Event numbers are those of MSCS where
 one exists (1069: a resource failed, 1135: a node was removed), and 0 otherwise.
 """
@@ -39,7 +39,7 @@ class ValueChange:
     object: str
     """The object's name after the change, or its last name if it was deleted."""
     name: str
-    """The name of the value, as in :mod:`clussvc.global_update.object_values`."""
+    """The name of the value, as in :mod:`clussvc.state.object_values`."""
     old: PropertyValue | None = None
     new: PropertyValue | None = None
     partial: bool = False

@@ -69,7 +69,7 @@ class ResourceState(Enum):
 
 @unique
 class GroupState(Enum):
-    """Derived from the states of a group's resources; see :func:`clussvc.resource_manager.group_state.group_state`."""
+    """Derived from the states of a group's resources; see :func:`clussvc.state.resources.group_state.group_state`."""
 
     ONLINE = "Online"
     OFFLINE = "Offline"
@@ -86,7 +86,7 @@ class GroupState(Enum):
 
 @unique
 class NetworkState(Enum):
-    """Derived from the nodes' interface reports; see :mod:`clussvc.membership.connectivity`."""
+    """Derived from the nodes' interface reports; see :mod:`clussvc.state.nodes.connectivity`."""
 
     UP = "Up"
     PARTITIONED = "Partitioned"
@@ -199,7 +199,7 @@ class NodePhase(Enum):
 @unique
 class HealthFault(Enum):
     """A fault that a running node reports about itself and that keeps it from acting; see
-    :mod:`clussvc.membership.node_health`.
+    :mod:`clussvc.quorum.membership.node_health`.
     """
 
     NONE = "nothing"

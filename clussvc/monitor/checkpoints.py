@@ -19,15 +19,15 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from clussvc.linux import archives
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.monitor.displaced_files import DisplacedFiles, with_entry
 from clussvc.monitor.resource_slot import ResourceSlot
+from clussvc.system import archives
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.ciphers.aead import AESSIV

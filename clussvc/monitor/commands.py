@@ -27,11 +27,11 @@ from clussvc.monitor.failsafe.deadman import Deadman, StartGate
 from clussvc.monitor.failsafe.terminate_requests import TerminateRequests
 from clussvc.monitor.handle import ResourceHandle
 from clussvc.monitor.isolation.threads import acting_for
-from clussvc.monitor.protocol import OVERSIZED
 from clussvc.monitor.resource_slot import Announcing, FollowsGroup, ResourceSlot
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.resumer import Resumer
 from clussvc.monitor.volumes.required_mounts import added_mount_problem
+from clussvc.plugin.monitor_link.protocol import OVERSIZED
 
 GROUPS_SEEN_MAX: Final = 10_000
 

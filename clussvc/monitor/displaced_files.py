@@ -11,10 +11,10 @@ from collections.abc import Container, Mapping
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux import archives
-from clussvc.linux.files import read_record, write_atomically
-from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.model.errors import ClusterError
+from clussvc.system import archives
+from clussvc.system.files import read_record, write_atomically
+from clussvc.system.guarded import GuardedPath, trees
 
 RECORD_NAME: Final = "replaceable.json"
 ENTRIES_MAX: Final = 2_000

@@ -3,7 +3,7 @@
 An entry point may be wrong about its service, or unable to tell. Terminating a resource is therefore a round of four
 steps: call ``terminate``, kill the processes, revert the changes in the undo record, and check whether the service
 still runs. The round is repeated until it succeeds or time runs out, because the kill may unblock a service that
-refused to stop, and a service that could not be queried may respond again. :mod:`clussvc.resources.types.base` defines
+refused to stop, and a service that could not be queried may respond again. :mod:`clussvc.plugin.types.base` defines
 the error codes. The processes of a suspended resource are killed before the first round, while they are frozen.
 """
 
@@ -15,7 +15,6 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
 from clussvc.model.resources.conditions import reload_due_key
@@ -38,10 +37,12 @@ from clussvc.monitor.resource_slot import (
 )
 from clussvc.monitor.volumes.data_volume import data_volume
 from clussvc.monitor.volumes.required_mounts import await_required_mounts, check_required_mounts
-from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.sdk.property_bag import plain_text
-from clussvc.resources.sdk.space import SpaceWatch, outside_disks
-from clussvc.resources.types.base import (
+from clussvc.plugin.sdk.catalogue import is_built_in_name
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.plugin.sdk.property_bag import plain_text
+from clussvc.plugin.sdk.signatures import OPTIONAL_METHODS, has_parameters
+from clussvc.plugin.sdk.space import SpaceWatch, outside_disks
+from clussvc.plugin.types.base import (
     ADOPTS,
     CANNOT_ASK,
     STILL_RUNNING,
@@ -49,8 +50,7 @@ from clussvc.resources.types.base import (
     declares_suspension,
     is_built_in,
 )
-from clussvc.resources.types.catalogue import is_built_in_name
-from clussvc.resources.types.signatures import OPTIONAL_METHODS, has_parameters
+from clussvc.system.syscalls import monotonic_ms
 
 TERMINATE_TIMEOUT_MS: Final = 5_000
 """Timeout of a termination. After it, the resource's processes are killed without the entry point."""

@@ -21,21 +21,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, Protocol, TypeVar
 
-from clussvc import masking
-from clussvc.linux.process.limits import Limits
-from clussvc.linux.process.run_as import RunAs
-from clussvc.linux.process.tree import (
-    RESOURCE_MARKER,
-    RUN_MARKER,
-    ProcessSelector,
-    kill_all,
-    list_processes,
-    living,
-    send_signal,
-    started_at,
-    tree_of,
-)
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -67,12 +52,27 @@ from clussvc.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
 from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
 from clussvc.monitor.wait import poll_until_true
-from clussvc.replication.sdk.certificates import ServerCertificate
-from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.sdk.output_tail import with_output
-from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
-from clussvc.resources.sdk.provider import ProviderHandle, provider_in, providers_in
-from clussvc.resources.types.base import Copies, LocalCopy, Process
+from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.output_tail import with_output
+from clussvc.plugin.sdk.property_bag import PropertyBag, plain_text
+from clussvc.plugin.sdk.provider import ProviderHandle, provider_in, providers_in
+from clussvc.plugin.types.base import Copies, LocalCopy, Process
+from clussvc.plugin.types.certificates import ServerCertificate
+from clussvc.system import masking
+from clussvc.system.process.limits import Limits
+from clussvc.system.process.run_as import RunAs
+from clussvc.system.process.tree import (
+    RESOURCE_MARKER,
+    RUN_MARKER,
+    ProcessSelector,
+    kill_all,
+    list_processes,
+    living,
+    send_signal,
+    started_at,
+    tree_of,
+)
+from clussvc.system.syscalls import monotonic_ms
 
 OUTPUT_BYTES_MAX: Final = 65_536
 """How much of a command's output is kept."""
@@ -147,7 +147,7 @@ class HandleSink(Protocol):
 
 
 class ResourceHandle:
-    """One resource as its type sees it. ``clussvc.resources.types.base.Resource`` documents the interface."""
+    """One resource as its type sees it. ``clussvc.plugin.types.base.Resource`` documents the interface."""
 
     def __init__(
         self,

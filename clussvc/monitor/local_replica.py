@@ -14,13 +14,13 @@ from clussvc.model.states import ResourceState
 from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.resource_slot import ResourceSlot, TypeInstance
-from clussvc.replication.rules.takeover import Backlog
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.signatures import has_parameters
+from clussvc.plugin.sdk.signatures import has_parameters
+from clussvc.plugin.types.base import ResourceType
+from clussvc.state.replication.takeover import Backlog
 
 
 class RunningReplica:
-    """One run of a local replica. ``clussvc.resources.types.base.LocalCopy`` documents the interface."""
+    """One run of a local replica. ``clussvc.plugin.types.base.LocalCopy`` documents the interface."""
 
     def __init__(
         self, slot: ResourceSlot, entry: EntryPoints, undo_log: UndoLog, is_terminating_all: Callable[[], bool]

@@ -12,7 +12,7 @@ import selectors
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.system.syscalls import monotonic_ms
 
 LOOP_MS_MAX: Final = 60_000
 

@@ -7,8 +7,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     NOTICE_LENGTH_MAX,
@@ -19,7 +17,9 @@ from clussvc.model.monitor_messages import (
     ResourceNotice,
     WarningChanged,
 )
-from clussvc.resources.sdk.property_bag import plain_text
+from clussvc.plugin.sdk.property_bag import plain_text
+from clussvc.system import masking
+from clussvc.system.syscalls import monotonic_ms
 
 KEY_LENGTH_MAX: Final = 100
 EVENTS_PER_PERIOD: Final = 10

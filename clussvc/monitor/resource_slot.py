@@ -15,7 +15,7 @@ from clussvc.monitor.handle import ResourceHandle
 
 
 class TypeInstance(Protocol):
-    """An instance of a resource type. ``clussvc.resources.types.base.ResourceType`` documents the interface."""
+    """An instance of a resource type. ``clussvc.plugin.types.base.ResourceType`` documents the interface."""
 
     @property
     def knows_its_service(self) -> bool: ...

@@ -42,8 +42,6 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final, assert_never
 
-from clussvc.linux.process.tree import children_of_thread
-from clussvc.linux.syscalls import become_subreaper, monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -76,14 +74,12 @@ from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.service_log.resource_logs import LineKind
 from clussvc.model.states import ResourceState
-from clussvc.monitor.calls.active_calls import ActiveCalls
 from clussvc.monitor.calls.workers import STARTS_AT_ONCE, Call, CallKind, CallOutcome, CallPool
 from clussvc.monitor.checkpoints import SCAN_INTERVAL_MS, CheckpointManager
 from clussvc.monitor.commands import CommandHandler
 from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.monitor.failsafe.deadman import Deadman, StartGate
-from clussvc.monitor.failsafe.lease_shm import SharedLease
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
 from clussvc.monitor.failsafe.terminate_requests import Survivors, TerminateRequests
 from clussvc.monitor.failsafe.terminator import Terminator
@@ -105,8 +101,12 @@ from clussvc.monitor.service_link import BATCH_MS, ServiceLink
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.resumer import Resumer
 from clussvc.monitor.sync_set_client import SyncSetClient
-from clussvc.replication.sdk.certificates import ServerCertificate
-from clussvc.resources.types.base import Copies
+from clussvc.plugin.monitor_link.active_calls import ActiveCalls
+from clussvc.plugin.monitor_link.lease_shm import SharedLease
+from clussvc.plugin.types.base import Copies
+from clussvc.plugin.types.certificates import ServerCertificate
+from clussvc.system.process.tree import children_of_thread
+from clussvc.system.syscalls import become_subreaper, monotonic_ms
 
 FINAL_CHECK_MS: Final = 50
 """Total time for asking all scripts whether their service still runs, before the monitor tells the other nodes that

@@ -11,13 +11,13 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport, ResourceLogged, ResourceReported
 from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.timeouts import NEVER_MS
 from clussvc.monitor.main_loop import MainLoop
-from clussvc.monitor.protocol import FrameReader, Ping, Pong, command_codec, report_codec, send_queued
+from clussvc.plugin.monitor_link.protocol import FrameReader, Ping, Pong, command_codec, report_codec, send_queued
+from clussvc.system.syscalls import monotonic_ms
 
 OUTBOX_MAX: Final = 20_000
 """Maximum number of unread reports; beyond it the service counts as gone."""

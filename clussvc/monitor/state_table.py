@@ -10,8 +10,6 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ProgramCrashed
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -32,7 +30,9 @@ from clussvc.monitor.handle import KILL_MARGIN_MS
 from clussvc.monitor.poll_schedule import Poll, PollKind, PollSchedule
 from clussvc.monitor.process.tags import ProcessTags
 from clussvc.monitor.resource_slot import ResourceSlot, Termination
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system import masking
+from clussvc.system.syscalls import monotonic_ms
 
 _BEFORE_OFFLINE: Final = frozenset({CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
 """Calls that may be running while a resource is OFFLINE_PENDING, including the offline call itself."""

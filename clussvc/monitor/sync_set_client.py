@@ -1,6 +1,6 @@
 """Client through which a primary reads and changes the synchronous set in the replicated log.
 
-See :mod:`clussvc.replication.rules.sync_set`.
+See :mod:`clussvc.state.replication.sync_set`.
 """
 
 from __future__ import annotations
@@ -10,12 +10,12 @@ import queue
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import SyncSetAnswered
 from clussvc.model.resources.replicas import WalHistory
-from clussvc.resources.types.base import Copies
+from clussvc.plugin.types.base import Copies
+from clussvc.system.timed_queue import TimedQueue
 
 REPLY_TIMEOUT_S: Final = 10.0
 """Timeout for the reply; far longer than a Raft election."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.syscalls import monotonic_ms
 
 PERMANENT_ERRORS: Final = frozenset(
     {"program-not-found", "folder-not-found", "user-not-found", "not-permitted", "bad-command", "bad-argument"}

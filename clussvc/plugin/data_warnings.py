@@ -7,6 +7,6 @@ from clussvc.model.resources.data.data_warnings import (
     UNPROTECTED_TABLES,
     list_names,
 )
-from clussvc.replication.sdk.certificates import expiry_warning
+from clussvc.plugin.types.certificates import expiry_warning
 
 __all__ = ["CANNOT_COMMIT", "KEYLESS_TABLES", "SETTING_CHANGED", "UNPROTECTED_TABLES", "expiry_warning", "list_names"]

@@ -1,13 +1,13 @@
 """What the plans and steps of a package's operations need. They reach the cluster only through requests."""
 
 from clussvc import api
+from clussvc.api.engine import waits
+from clussvc.api.engine.cluster import Aborted, Cluster, Failed, Outcome, WaitState
+from clussvc.api.engine.jobs import JobFailed, run_job
+from clussvc.api.engine.kind import Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.operations import waits
-from clussvc.operations.cluster import Aborted, Cluster, Failed, Outcome, WaitState
-from clussvc.operations.jobs import JobFailed, run_job
-from clussvc.operations.kind import Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
 
 __all__ = [
     "Aborted",

@@ -1,5 +1,5 @@
 """What a replica reports about its ability to take over."""
 
-from clussvc.replication.rules.takeover import UNREACHABLE, Backlog
+from clussvc.state.replication.takeover import UNREACHABLE, Backlog
 
 __all__ = ["UNREACHABLE", "Backlog"]

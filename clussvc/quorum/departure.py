@@ -12,8 +12,8 @@ from collections.abc import Collection, Mapping
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
-from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.virtual_voter import WitnessDecision, voter_sets
+from clussvc.state.nodes.non_voters import is_non_voter
 
 
 def staying_nodes(config: Config) -> frozenset[NodeId]:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.compat.reasons import advises_forced_quorum
-from clussvc.global_update.updates import ReportQuorumAccess
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
+from clussvc.model.sentences.reasons import advises_forced_quorum
+from clussvc.state.updates import ReportQuorumAccess
 
 REPORT_PAUSE_MS: Final = 10_000
 """Minimum time between two reports of a problem, so that an unreliable device does not flood the event history."""

@@ -7,10 +7,10 @@ the leases that it grants.
 
 from __future__ import annotations
 
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat
 from clussvc.model.ids import NodeId
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost, YieldDisk
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat
 
 RIVAL_MS = 5_000
 """How long two owners may receive each other's heartbeats before one yields. Their logs resolve the conflict sooner

@@ -18,17 +18,24 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from clussvc.global_update.updates import NodeFenced
-from clussvc.membership.fence_levels import verified_levels
-from clussvc.membership.fencing import IN_FLIGHT_MS, REASON_LENGTH_MAX, RETRY_MS, FenceOrder, fenced_update, level_name
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
 from clussvc.model.view import TIE_REMEDY
+from clussvc.quorum.membership.fencing import (
+    IN_FLIGHT_MS,
+    REASON_LENGTH_MAX,
+    RETRY_MS,
+    FenceOrder,
+    fenced_update,
+    level_name,
+)
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from clussvc.quorum.ranking import wins_tie
+from clussvc.quorum.recovery.fencing import TIE_GRACE_MS, tie_patience_ms, tie_turn_ms
 from clussvc.quorum.virtual_voter import WitnessDecision
-from clussvc.recovery.fencing import TIE_GRACE_MS, tie_patience_ms, tie_turn_ms
+from clussvc.state.nodes.fence_levels import verified_levels
+from clussvc.state.updates import NodeFenced
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

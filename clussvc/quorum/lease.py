@@ -8,7 +8,7 @@ continues as follows:
 * **From a majority to a disk**: the majority's leases still count until the node gets its first grant or owns the disk.
   From then on only the disk counts. The node announces that (``settled_from_ms``) once the deadlines that its monitors
   got from a majority lease have passed. Until the log records the node as *settled*, the owner declares it down only if
-  the former voters agree (:mod:`clussvc.membership.regroup`).
+  the former voters agree (:mod:`clussvc.quorum.membership.regroup`).
 * **Away from a disk**: the node keeps the lease that it had, which is never extended (the *bridge*). For a standby that
   is its last grant. For the owner it is its disk lease plus one lease, the most that it could have granted.
 
@@ -17,12 +17,12 @@ A node that is not active at that moment starts with the new quorum alone.
 
 from __future__ import annotations
 
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.quorum.disk_ownership import DiskOwnership
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
 
 
 class QuorumLease:

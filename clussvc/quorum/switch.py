@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import receives_from
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
-from clussvc.quorum.majority import is_majority
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.quorum.membership.regroup import receives_from
+from clussvc.state.nodes.majority import is_majority
 
 
 def log_switch_blocker(

@@ -24,14 +24,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, RemoveNode, SetVoter
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import all_use_current_voters, next_change
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import HealthFault, NodePhase
-from clussvc.quorum.non_voters import is_non_voter
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.quorum.membership.regroup import all_use_current_voters, next_change
 from clussvc.quorum.virtual_voter import (
     WitnessDecision,
     dropped_by,
@@ -40,6 +38,8 @@ from clussvc.quorum.virtual_voter import (
     version_of,
     witness_voter,
 )
+from clussvc.state.nodes.non_voters import is_non_voter
+from clussvc.state.updates import CloseWitness, DropVote, OpenWitness, RemoveNode, SetVoter
 
 FRESH_HEARTBEATS = 2
 """A node joins the log only if its last heartbeat is at most this many intervals old. A lost node's is older."""

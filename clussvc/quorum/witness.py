@@ -19,15 +19,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.sites import nodes_in_site
 from clussvc.model.voting.witness import Witness, WitnessTie
-from clussvc.quorum.non_voters import is_non_voter
+from clussvc.quorum.membership.heartbeat import Heartbeat, HeartbeatTable
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.state.nodes.non_voters import is_non_voter
 
 FIRST_WAIT_MS = 3_000
 """How long a newly started node waits for the others before requesting a decision, so that no node loses its vote for

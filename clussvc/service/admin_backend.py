@@ -10,14 +10,12 @@ from typing import Any
 import structlog
 
 from clussvc.admin.console_sessions import ConsoleSessions
-from clussvc.comms.authority import expiry_of
-from clussvc.comms.heartbeats import HeartbeatNetwork
-from clussvc.comms.stream_tcp import StreamTransport
+from clussvc.consensus.devices.file_share_witness import WitnessWriter
 from clussvc.consensus.log_manager import LogManager
-from clussvc.fencing.agents import AgentMetadata, read_metadata
-from clussvc.fencing.catalogue import installed_agents
-from clussvc.linux.process.installation import InstalledFiles
-from clussvc.membership.timing_advice import TimingMeasured
+from clussvc.consensus.transport.authority import expiry_of
+from clussvc.consensus.transport.heartbeats import HeartbeatNetwork
+from clussvc.consensus.transport.stream_tcp import StreamTransport
+from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -31,13 +29,12 @@ from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.view import LiveView
 from clussvc.monitor.client.supervisor import MonitorSupervisor
-from clussvc.native import Heartbeats
-from clussvc.nlb.host.manager import NlbHostManager
-from clussvc.quorum.devices.file_share_witness import WitnessWriter
+from clussvc.monitor.fencing.agents import AgentMetadata, read_metadata
+from clussvc.monitor.fencing.catalogue import installed_agents
+from clussvc.plugin.metrics import local_metrics
+from clussvc.quorum.membership.timing_advice import TimingMeasured
 from clussvc.quorum.repair_advice import read_only_refusal
-from clussvc.resource_manager.hooks.calls import Answer, HookCall
-from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR
-from clussvc.resources.sdk.figures import local_metrics
+from clussvc.resources.types.nlb.host.manager import NlbHostManager
 from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
@@ -57,6 +54,9 @@ from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.witness import prepare_with_timeout
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import QuorumRequest, check_disk, choose_on_running
+from clussvc.state.hooks.calls import Answer, HookCall
+from clussvc.system.native import Heartbeats
+from clussvc.system.process.installation import InstalledFiles
 
 log = structlog.get_logger()
 
@@ -142,7 +142,7 @@ class AdminBackend:
         self._parts.audit.record(action, message, author, warning=warning)
 
     def backup(self, passphrase: str) -> bytes:
-        from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
+        from clussvc.service.backups.backup import KEYS, Backup, encrypt_backup, pack_backup
 
         with self._parts.keys.locked() as ring:
             keys = {name: ring.files[name] for name in KEYS}

@@ -16,23 +16,25 @@ from typing import Any
 
 import structlog
 
-from clussvc import codec
+from clussvc.admin.access import Outcome, OutcomeKind
+from clussvc.admin.metrics.switch import MetricsSwitch
 from clussvc.admin.server import AdminServer, TlsSettings
-from clussvc.comms.heartbeats import HeartbeatNetwork, PayloadWriter
-from clussvc.comms.interfaces import InterfaceWatcher
-from clussvc.comms.key_ring import KeyRing
-from clussvc.comms.named_certificate import load_named_certificate
-from clussvc.comms.presence import PresenceProber
-from clussvc.comms.reconnect import Reconnector
-from clussvc.comms.request import fetch_authorities
-from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
-from clussvc.comms.wire import FrameKind
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
+from clussvc.consensus.devices.file_share_witness import WitnessWriter
 from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.engines import LogEngine
 from clussvc.consensus.log_manager import LogFactory, LogManager
 from clussvc.consensus.raft.protocol.link import CommittedEntryLost
 from clussvc.consensus.state_machine import EarlierFormat
+from clussvc.consensus.transport.heartbeats import HeartbeatNetwork, PayloadWriter
+from clussvc.consensus.transport.interfaces import InterfaceWatcher
+from clussvc.consensus.transport.key_ring import KeyRing
+from clussvc.consensus.transport.named_certificate import load_named_certificate
+from clussvc.consensus.transport.presence import PresenceProber
+from clussvc.consensus.transport.reconnect import Reconnector
+from clussvc.consensus.transport.request import fetch_authorities
+from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
+from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.actions import (
     AddLogMember,
     CommandMonitor,
@@ -70,19 +72,6 @@ from clussvc.core.events import (
     ProposalFailure,
 )
 from clussvc.core.node import NodeCore
-from clussvc.deployment.node.preparer import Preparer
-from clussvc.eventlog.log import record_to_log
-from clussvc.fencing.machine import Machine
-from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
-from clussvc.masking import redact_with
-from clussvc.membership.fence_levels import device_defect
-from clussvc.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
-from clussvc.membership.heartbeat_sender import SendHeartbeats
-from clussvc.membership.peer_addresses import Endpoint
-from clussvc.membership.peer_progress import PeerProgress, was_reverted_to_single_node
-from clussvc.membership.round_trips import RoundTrips
-from clussvc.membership.self_fencing import SELF_FENCING_TOPIC
-from clussvc.metrics.switch import MetricsSwitch
 from clussvc.migrations.dismissal import dismissing_snapshot
 from clussvc.migrations.start.conversion import require_conversion
 from clussvc.model.config import Config
@@ -90,23 +79,28 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
+from clussvc.model.patching.runs import PATCH_TOPIC
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Author, HistoryEntry
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
-from clussvc.monitor.client.connection import MonitorClient
 from clussvc.monitor.client.leftovers import running_leftovers
 from clussvc.monitor.client.supervisor import MonitorSupervisor, on_steady_clock
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
-from clussvc.native import Heartbeats
-from clussvc.nlb.host.manager import NlbHostManager
-from clussvc.patching.node.scheduler import PatchScheduler
-from clussvc.patching.values.runs import PATCH_TOPIC
-from clussvc.ports import Outcome, OutcomeKind
-from clussvc.quorum.devices.file_share_witness import WitnessWriter
+from clussvc.monitor.fencing.machine import Machine
+from clussvc.plugin.monitor_link.connection import MonitorClient
+from clussvc.plugin.replica_admin.restore_tests.scheduler import RestoreTestScheduler
 from clussvc.quorum.disk.messages import Diverged
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
+from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats
+from clussvc.quorum.membership.peer_addresses import Endpoint
+from clussvc.quorum.membership.peer_progress import PeerProgress, was_reverted_to_single_node
+from clussvc.quorum.membership.round_trips import RoundTrips
+from clussvc.quorum.membership.self_fencing import SELF_FENCING_TOPIC
 from clussvc.quorum.witness import QueryWitness
-from clussvc.replication.restore_tests.scheduler import RestoreTestScheduler
+from clussvc.resources.types.nlb.host.manager import NlbHostManager
+from clussvc.rollouts.deployment.node.preparer import Preparer
+from clussvc.rollouts.patching.node.scheduler import PatchScheduler
 from clussvc.service.admin_backend import AdminBackend, Components
 from clussvc.service.agents.server import AgentServer
 from clussvc.service.connections.worker import ConnectionResetter
@@ -116,7 +110,6 @@ from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_files import load_tls_contexts, read_authority, read_key
 from clussvc.service.pki.key_rotation import KeyManager
-from clussvc.service.priority import REALTIME_BELOW_MS, change_priority, raise_priority
 from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.queries.node_query import NodeQueries, machine_up_ms
 from clussvc.service.queries.probes import second_copy_watch
@@ -152,6 +145,13 @@ from clussvc.setup.join_handler import JoinHandler
 from clussvc.setup.launcher import is_outside_unit
 from clussvc.setup.node_config import NodeConfig, read_node_config
 from clussvc.setup.rollback_detection import RollbackDetector, refuse_outdated
+from clussvc.state.nodes.fence_levels import device_defect
+from clussvc.state.updates import AddJoinToken, ReportNodeFault
+from clussvc.system import codec
+from clussvc.system.masking import redact_with
+from clussvc.system.native import Heartbeats
+from clussvc.system.process.priority import REALTIME_BELOW_MS, change_priority, raise_priority
+from clussvc.system.service_log.log import record_to_log
 
 MONITOR_STOP_MS = 5_000
 REVERT_DETECTION_LEASES = 6
@@ -610,7 +610,7 @@ class ClusterService(Runtime):
         self._restore_tests = RestoreTestScheduler(self._backend)
 
     def _answer_patch(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
-        from clussvc.patching.node.jobs import answer_patch
+        from clussvc.rollouts.patching.node.jobs import answer_patch
 
         return answer_patch(self._backend, self._node_config.data / "patch", question)
 

@@ -14,11 +14,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc import masking
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.user_input.channel_settings import Settings
 from clussvc.model.user_input.text import read_text, sanitize
-from clussvc.service.priority import reset_priority
+from clussvc.system import masking
+from clussvc.system.process.priority import reset_priority
 
 PARTLY_DELIVERED: Final = 3
 """The exit status when some recipients got the mail. Another attempt would send it to them again."""

@@ -17,19 +17,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from clussvc import codec
-from clussvc.fencing.self_fence import parse_methods
+from clussvc.admin.access import Clock, ClusterAccess
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
-from clussvc.linux.clock import boottime_lead_ms
-from clussvc.linux.process.installation import installed_prefix, releases
-from clussvc.linux.syscalls import memfd_create
-from clussvc.membership.self_fencing import WATCHDOG_S_MIN
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
-from clussvc.monitor.client.connection import MonitorDescriptors
-from clussvc.ports import Clock, ClusterAccess
+from clussvc.monitor.fencing.self_fence import parse_methods
+from clussvc.plugin.monitor_link.connection import MonitorDescriptors
+from clussvc.quorum.membership.self_fencing import WATCHDOG_S_MIN
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system import codec
+from clussvc.system.clock import boottime_lead_ms
+from clussvc.system.process.installation import installed_prefix, releases
+from clussvc.system.syscalls import memfd_create
 
 VARIABLE: Final = "CLUSSVC_HANDOVER"
 BYTES_MAX: Final = 1 << 30

@@ -4,7 +4,7 @@ import importlib
 import os
 import sys
 
-from clussvc.service.priority import reset_priority
+from clussvc.system.process.priority import reset_priority
 
 if __name__ == "__main__":
     reset_priority()

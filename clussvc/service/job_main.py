@@ -17,12 +17,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final, TextIO
 
-from clussvc import masking
-from clussvc.linux.files import replace_file
+from clussvc.admin.packages.discovery import broken, manifest_of
 from clussvc.model.errors import ClusterError
-from clussvc.packages.discovery import broken, manifest_of
-from clussvc.resources.sdk.jobs import find_job
-from clussvc.service.priority import reset_priority
+from clussvc.plugin.jobs import find_job
+from clussvc.system import masking
+from clussvc.system.files import replace_file
+from clussvc.system.process.priority import reset_priority
 
 IMPORT_LIMIT_S: Final = 60
 

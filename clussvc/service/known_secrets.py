@@ -14,14 +14,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final, TypeAlias, TypeVar
 
-from clussvc.global_update.secret_events import Secret, redacted, secrets_of_history
-from clussvc.global_update.secret_values import Holder, marked_names, texts_to_hide
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import changed_keys
 from clussvc.model.records import HistoryEntry, Mentioning, Record, Selection
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import SECRET_HINTS
+from clussvc.state.secret_events import Secret, redacted, secrets_of_history
+from clussvc.state.secret_values import Holder, marked_names, texts_to_hide
 
 FORMER_MAX: Final = 2_000
 """Maximum number of former secrets that are still redacted. A program keeps its old password until it is restarted, and

@@ -13,8 +13,6 @@ from dataclasses import dataclass, replace
 
 import structlog
 
-from clussvc import codec
-from clussvc.comms.wire import FrameKind
 from clussvc.consensus.diagnosis import diagnose_disk, diagnose_journal
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.consensus.engines import DiskEngine, LogEngine, LostLogEngine, NoEngine, RaftEngine
@@ -24,6 +22,7 @@ from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.consensus.raft.thread import RaftThread
 from clussvc.consensus.raft.values import PriorProgress, RaftSettings
 from clussvc.consensus.state_machine import ReplicatedState
+from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.actions import SetPeers, SwitchLog
 from clussvc.core.events import Event, FromLog, LeadershipChanged, SlowDisksChanged
 from clussvc.model.config import Config
@@ -37,6 +36,7 @@ from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_boot
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
 from clussvc.setup.rollback_detection import RollbackDetector
+from clussvc.system import codec
 
 log = structlog.get_logger()
 

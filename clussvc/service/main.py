@@ -19,8 +19,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from clussvc import __version__
-from clussvc.linux.process.installation import resolve_own_release
-from clussvc.linux.requirements import check_platform
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.security.secrets import masked_text
@@ -37,6 +35,8 @@ from clussvc.setup.node_config import (
     read_node_config,
 )
 from clussvc.setup.setup_log import log_setup
+from clussvc.system.process.installation import resolve_own_release
+from clussvc.system.requirements import check_platform
 
 if TYPE_CHECKING:
     from clussvc.service.daemon import ClusterService
@@ -327,10 +327,10 @@ def _run(options: argparse.Namespace) -> int:
     _survive_hangup()
     import structlog
 
-    from clussvc.eventlog.log import configure
     from clussvc.service.hot_restart import run_again
     from clussvc.setup.bootstrap import service_lock
     from clussvc.setup.start_request import Requester
+    from clussvc.system.service_log.log import configure
 
     file = _checked_node_config(options.config)
     _flags_of(options)
@@ -479,13 +479,13 @@ def _node_config(
 
 
 def _create(options: argparse.Namespace) -> int:
+    from clussvc.consensus.devices.discovery import examine
     from clussvc.diagnostics.validate.fencing_advice import advice_for_new_cluster
-    from clussvc.linux.host.hypervisor import is_virtual
-    from clussvc.quorum.devices.discovery import examine
     from clussvc.setup.bootstrap import create_cluster, new_cluster_id
     from clussvc.setup.creation_addresses import CreationAddresses, completed, from_cluster_exe
     from clussvc.setup.local_addresses import check_local_addresses, loopback_note
     from clussvc.setup.quorum_choice import QuorumRequest
+    from clussvc.system.host.hypervisor import is_virtual
 
     given = CreationAddresses(
         node=options.address, cluster=options.cluster_address, interface=options.cluster_interface
@@ -530,7 +530,7 @@ def _start_command(config: Path) -> str:
 
 
 def _join(options: argparse.Namespace) -> int:
-    from clussvc.comms.join_token import parse_token
+    from clussvc.consensus.transport.join_token import parse_token
     from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
     from clussvc.setup.bootstrap import join_cluster
     from clussvc.setup.local_addresses import check_local_addresses
@@ -552,9 +552,9 @@ def _join(options: argparse.Namespace) -> int:
 
 def _recover(options: argparse.Namespace) -> int:
     from clussvc.model.service_log.lines import format_time
-    from clussvc.setup.backup import read_backup
-    from clussvc.setup.encryption.passphrase import read_passphrase
-    from clussvc.setup.recovery import recover
+    from clussvc.service.backups.backup import read_backup
+    from clussvc.service.backups.encryption.passphrase import read_passphrase
+    from clussvc.service.backups.recovery import recover
 
     source = options.passphrase_file
     backup = read_backup(options.file.expanduser(), None if source is None else read_passphrase(source))
@@ -585,8 +585,8 @@ def _handover(options: argparse.Namespace) -> int:
 
 
 def _release(options: argparse.Namespace) -> int:
-    from clussvc.linux.process.limits import withdraw_controllers
     from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
+    from clussvc.system.process.limits import withdraw_controllers
 
     withdraw_controllers()
     # An evicted node has no configuration file.

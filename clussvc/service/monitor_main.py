@@ -25,18 +25,18 @@ if __name__ == "__main__":
     # Imports create almost no garbage, and searching for it would take a tenth of the start-up time.
     gc.disable()
 
-from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.monitor.calls.workers import STARTS_AT_ONCE
 from clussvc.monitor.failsafe.dirty_marker import mark_clean
 from clussvc.monitor.failsafe.fence_record import FenceRecorder
 from clussvc.monitor.failsafe.last_will import ParentService, send_will
-from clussvc.monitor.failsafe.lease_shm import SharedLease
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.monitor.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
 from clussvc.monitor.runner import ResourceMonitor
-from clussvc.replication.sdk.certificates import ServerCertificate
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.service.priority import reset_priority
+from clussvc.plugin.monitor_link.lease_shm import SharedLease
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.types.certificates import ServerCertificate
+from clussvc.system.process.priority import reset_priority
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -121,13 +121,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _secrets(in_use: Path) -> list[bytes]:
-    from clussvc.comms.key_ring import all_secrets  # A large import that few monitors need.
+    from clussvc.consensus.transport.key_ring import all_secrets  # A large import that few monitors need.
 
     return all_secrets(in_use)
 
 
 def _certificate(keys: Path, identity: ServerIdentity) -> ServerCertificate:
-    from clussvc.comms.key_ring import KeyRing
+    from clussvc.consensus.transport.key_ring import KeyRing
     from clussvc.service.pki.server_certificates import server_certificate
 
     return server_certificate(KeyRing.read(keys, ""), identity)

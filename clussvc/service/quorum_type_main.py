@@ -21,12 +21,7 @@ from typing import Any, Final, assert_never, cast
 
 import msgspec
 
-from clussvc import masking
-from clussvc.framing import FrameTooLongError, read_frame
-from clussvc.linux.timed_queue import TimedQueue
-from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.quorum.devices.type_protocol import (
+from clussvc.consensus.devices.type_protocol import (
     FRAME_BYTES_MAX,
     REQUEST_DECODER,
     TEXT_MAX,
@@ -42,11 +37,16 @@ from clussvc.quorum.devices.type_protocol import (
     WriteAt,
     frame,
 )
-from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
-from clussvc.resources.types.base import Resource
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.quorum import OwnedElsewhere, QuorumType, Storage
-from clussvc.service.priority import reset_priority
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.quorum import OwnedElsewhere, QuorumType, Storage
+from clussvc.plugin.types.type_info import ResourceTypeInfo, check_private, complete_private
+from clussvc.system import masking
+from clussvc.system.framing import FrameTooLongError, read_frame
+from clussvc.system.process.priority import reset_priority
+from clussvc.system.timed_queue import TimedQueue
 
 IDLE_S: Final = 30.0
 """Idle time after which a process that does not own the quorum exits. The next request starts a new one."""

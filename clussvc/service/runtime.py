@@ -18,9 +18,9 @@ from typing import Any
 
 import structlog
 
-from clussvc import codec
+from clussvc.admin.access import ConfigStore
 from clussvc.admin.admission import LARGE_WORK
-from clussvc.configdb.store import DatabaseFull
+from clussvc.consensus.database.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
 from clussvc.core.events import (
     CommandArrived,
@@ -34,11 +34,6 @@ from clussvc.core.events import (
 )
 from clussvc.core.node import NodeCore
 from clussvc.diagnostics.history.states import gap_entries
-from clussvc.global_update.updates import Proposal, Update
-from clussvc.linux.clock import SLOWEST_RATE, steady_ms
-from clussvc.linux.process.pauses import PauseMeter
-from clussvc.linux.wakeup import Wakeup
-from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -56,11 +51,16 @@ from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32
-from clussvc.ports import ConfigStore
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat
 from clussvc.service.gc_scheduler import GcScheduler
 from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
 from clussvc.service.tracing import Tracing
+from clussvc.state.updates import Proposal, Update
+from clussvc.system import codec
+from clussvc.system.clock import SLOWEST_RATE, steady_ms
+from clussvc.system.process.pauses import PauseMeter
+from clussvc.system.wakeup import Wakeup
 
 BROKEN_INVARIANT = 70
 """Exit code after a fatal internal error (EX_SOFTWARE of sysexits)."""

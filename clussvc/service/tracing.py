@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import structlog
 
-from clussvc.eventlog.log import adjust
 from clussvc.model.config import Config
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
+from clussvc.system.service_log.log import adjust
 
 WITHIN: Final = ("event", "command", "report", "proposal", "update")
 SHOWN: Final = ("index", "request", "epoch", "state", "phase", "incarnation", "until_ms", "fate", "wanted", "off")

@@ -18,16 +18,21 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ABSENT_PATHS
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
-from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.sdk.probing import run_probes
-from clussvc.resources.sdk.validation import (
+from clussvc.plugin.sdk.catalogue import (
+    BrokenType,
+    TypeCatalogue,
+    package_points,
+    package_type,
+)
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.plugin.sdk.probing import run_probes
+from clussvc.plugin.sdk.validation import (
     CLAIMS_TIMEOUT_MS,
     Readiness,
     call_check,
@@ -38,16 +43,11 @@ from clussvc.resources.sdk.validation import (
     suspension_summary,
     timeouts_among,
 )
-from clussvc.resources.types.base import is_built_in
-from clussvc.resources.types.catalogue import (
-    BrokenType,
-    TypeCatalogue,
-    package_points,
-    package_type,
-)
-from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
-from clussvc.resources.types.needs import examining
-from clussvc.service.priority import reset_priority
+from clussvc.plugin.types.base import is_built_in
+from clussvc.plugin.types.config_check import ConfigCheck, has_checker, run_check
+from clussvc.plugin.types.needs import examining
+from clussvc.system import masking
+from clussvc.system.process.priority import reset_priority
 
 T = TypeVar("T")
 
@@ -101,10 +101,10 @@ def _package_type(name: str) -> dict[str, Any]:
 
 def _hook_answers(question: dict[str, Any]) -> list[Any]:
     # Most requests do without the configuration model, which would double the start-up time.
-    from clussvc import codec
     from clussvc.model.config import Config
-    from clussvc.resource_manager.hooks.calls import Answer, HookCall
-    from clussvc.resources.types.hook_runner import run_hook
+    from clussvc.plugin.sdk.hook_runner import run_hook
+    from clussvc.state.hooks.calls import Answer, HookCall
+    from clussvc.system import codec
 
     call = codec.from_plain(HookCall, question["call"])
     try:

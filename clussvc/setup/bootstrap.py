@@ -3,7 +3,7 @@
 The data directory of a node:
 
 ```
-  keys/        see clussvc.comms.key_ring (mode 0600)
+  keys/        see clussvc.consensus.transport.key_ring (mode 0600)
   birth.json   the bootstrap record: founder or joiner, and the known members
   boot         the boot counter, incremented and synced at every start
   log/         journal and snapshot of the replicated log; log-N/ for later quorum generations
@@ -34,21 +34,13 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc import codec
-from clussvc.comms.authority import Authority, KeyPair, NodeIdentity, new_signing_request, signed_by
-from clussvc.comms.heartbeats import KEY_BYTES
-from clussvc.comms.join_token import parse_token
-from clussvc.comms.key_ring import HISTORY_FILES
-from clussvc.comms.request import request_join
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
-from clussvc.global_update.apply.quorum.change import check_quorum
-from clussvc.global_update.checks.names import check_name
-from clussvc.global_update.updates import CreateCluster
-from clussvc.linux.files import write_atomically
-from clussvc.linux.host.time_zone import local_zone_name
-from clussvc.linux.process.procfs import environment_of, other_processes
-from clussvc.linux.syscalls import pidfd_open, pidfd_send_signal
+from clussvc.consensus.transport.authority import Authority, KeyPair, NodeIdentity, new_signing_request, signed_by
+from clussvc.consensus.transport.heartbeats import KEY_BYTES
+from clussvc.consensus.transport.join_token import parse_token
+from clussvc.consensus.transport.key_ring import HISTORY_FILES
+from clussvc.consensus.transport.request import request_join
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId
@@ -56,10 +48,18 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.settings import find_profile
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.setup.extensions import call_extensions
 from clussvc.setup.node_config import NodeConfig, read_node_config, refuse_half_cleaned, write_node_config
 from clussvc.setup.quorum_choice import QuorumRequest, choose
+from clussvc.state.apply.quorum.change import check_quorum
+from clussvc.state.checks.names import check_name
+from clussvc.state.updates import CreateCluster
+from clussvc.system import codec
+from clussvc.system.files import write_atomically
+from clussvc.system.host.time_zone import local_zone_name
+from clussvc.system.process.procfs import environment_of, other_processes
+from clussvc.system.syscalls import pidfd_open, pidfd_send_signal
 
 CLUSTER_GROUP = GroupId("cluster-group")
 INITIAL_SNAPSHOT_NAME = "beginning"

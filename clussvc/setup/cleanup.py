@@ -31,17 +31,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.global_update.secret_values import shown_quorum_path
-from clussvc.linux.files import sync_directory, write_atomically
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.quorum.majority import is_majority
 from clussvc.setup.bootstrap import read_bootstrap, read_database, service_lock
 from clussvc.setup.clone_check import CLONE_NAME
 from clussvc.setup.leftovers import remove_guards, terminate_resources
 from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE, NodeConfig, cleanup_marker, read_node_config
 from clussvc.setup.rollback_detection import high_water_file
+from clussvc.state.nodes.majority import is_majority
+from clussvc.state.secret_values import shown_quorum_path
+from clussvc.system.files import sync_directory, write_atomically
 
 WAIT_S: Final = 10.0
 """How long the monitors of a stopped service may take to exit by themselves."""

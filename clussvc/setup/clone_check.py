@@ -13,11 +13,11 @@ import queue
 from pathlib import Path
 from typing import Final
 
-from clussvc.comms.presence import PresenceProber
-from clussvc.linux.files import read_or_empty, write_atomically
-from clussvc.linux.timed_queue import TimedQueue
+from clussvc.consensus.transport.presence import PresenceProber
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system.files import read_or_empty, write_atomically
+from clussvc.system.timed_queue import TimedQueue
 
 CLONE_NAME: Final = "clone"
 ANSWER_TIMEOUT_S: Final = 0.7

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
 
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.net.expiring_address import find_interface
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.cluster_address import Interface, address_values, host_name_of, parse_cluster_address
-from clussvc.resource_manager.value_rules import check_ip_address, check_ipv6_address
 from clussvc.setup.local_addresses import reachable_addresses
+from clussvc.state.resources.value_rules import check_ip_address, check_ipv6_address
+from clussvc.system.net import rtnetlink
+from clussvc.system.net.expiring_address import find_interface
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -25,15 +25,13 @@ from typing import Final
 
 import structlog
 
-from clussvc import codec
-from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
-from clussvc.comms.wire import FrameKind
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
 from clussvc.consensus.state_machine import ReplicatedState
+from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
+from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.global_update.apply.quorum.forced_quorum import with_forced_quorum
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -47,6 +45,8 @@ from clussvc.setup.bootstrap import BOOT_S_MAX, Bootstrap, read_database, read_i
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import LOST_NAME, OVERRULED_NAME, RollbackDetector
 from clussvc.setup.waiting import refuse_join, streams_before_start
+from clussvc.state.apply.quorum.forced_quorum import with_forced_quorum
+from clussvc.system import codec
 
 OFFER_INTERVAL_S: Final = 0.5
 """Interval at which a node sends its offer while it waits for the others."""

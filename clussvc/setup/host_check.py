@@ -12,17 +12,17 @@ from clussvc.diagnostics.validate.host.needs import admin_ports, node_needs, nod
 from clussvc.diagnostics.validate.host.network import firewall_findings
 from clussvc.diagnostics.validate.host.report import machine_report
 from clussvc.diagnostics.validate.rows import finding_row
-from clussvc.fencing.self_fence import parse_methods
-from clussvc.linux.host.inspection import inspect_host
-from clussvc.linux.host.networking import read_firewall, read_interfaces
-from clussvc.linux.host.reading import HostReader
 from clussvc.model.config import Config, Node
 from clussvc.model.problems import Level
-from clussvc.resource_manager.hooks.calls import CallHook
-from clussvc.resource_manager.hooks.results import HostServer
-from clussvc.resources.sdk import apparmor
+from clussvc.monitor.fencing.self_fence import parse_methods
+from clussvc.plugin.sdk import apparmor
 from clussvc.setup.node_config import DEFAULT_ADMIN_PORT, NodeConfig
 from clussvc.setup.rollback_detection import vm_generation_id
+from clussvc.state.hooks.calls import CallHook
+from clussvc.state.hooks.results import HostServer
+from clussvc.system.host.inspection import inspect_host
+from clussvc.system.host.networking import read_firewall, read_interfaces
+from clussvc.system.host.reading import HostReader
 
 
 def check_node(config: Config, node: Node, file: NodeConfig, call_hook: CallHook) -> dict[str, Any]:

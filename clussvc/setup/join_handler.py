@@ -8,16 +8,16 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from clussvc import __version__
+from clussvc.admin.access import Clock, ClusterAccess
 from clussvc.admin.checks.network.addresses import node_refusal
-from clussvc.comms.join_token import secret_sha256
-from clussvc.comms.key_ring import HISTORY_FILES, KeyRing
-from clussvc.global_update.updates import AddJoinToken, AdmitNode
+from clussvc.consensus.transport.join_token import secret_sha256
+from clussvc.consensus.transport.key_ring import HISTORY_FILES, KeyRing
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NODE_ID_MAX
 from clussvc.model.reports import Report
-from clussvc.ports import Clock, ClusterAccess
 from clussvc.setup.bootstrap import quorum_to_json
+from clussvc.state.updates import AddJoinToken, AdmitNode
 
 ADDRESSES_MAX = 8
 

@@ -12,11 +12,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.procfs import other_processes
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.setup.bootstrap import service_lock
 from clussvc.setup.node_config import DEFAULT_FILE, NodeConfig
 from clussvc.setup.start_request import StartRequest
+from clussvc.system.process.procfs import other_processes
 
 START_TIMEOUT_S: Final = 120.0
 STOP_TIMEOUT_S: Final = 120.0

@@ -13,19 +13,19 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.fencing.armed_record import disarm_recorded, read_armed
-from clussvc.fencing.self_fence import fence_self, parse_methods
-from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.monitor.client.connection import MonitorClient
 from clussvc.monitor.client.leftovers import release_leftovers
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory
-from clussvc.resources.types.catalogue import WITH_START_GUARDS, TypeCatalogue, package_points
+from clussvc.monitor.fencing.armed_record import disarm_recorded, read_armed
+from clussvc.monitor.fencing.self_fence import fence_self, parse_methods
+from clussvc.plugin.monitor_link.connection import MonitorClient
+from clussvc.plugin.sdk.catalogue import WITH_START_GUARDS, TypeCatalogue, package_points
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system.timed_queue import TimedQueue
 
 TERMINATE_S: Final = 60.0
 """How long a monitor may take to terminate leftovers. Each of its steps takes a few seconds at most."""

@@ -11,8 +11,8 @@ import ipaddress
 from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv6Address
 
-from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
+from clussvc.system.net import rtnetlink
 
 HOST_NAME_ADDRESS = "127.0.1.1"
 """The address that Debian puts in /etc/hosts for the machine's own name, which 'hostname -i' therefore prints."""

@@ -12,9 +12,9 @@ from dataclasses import asdict, dataclass, fields
 from pathlib import Path
 from typing import Any
 
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import NotUtf8, read_text
+from clussvc.system.files import write_atomically
 
 DEFAULT_FILE = Path("/etc/clussvc/node.toml")
 DEFAULT_DATA = Path("/var/lib/clussvc")

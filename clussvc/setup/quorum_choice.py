@@ -13,20 +13,16 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from clussvc.admin.access import QuorumDevice
+from clussvc.consensus.devices.discovery import DeviceFacts, candidates, examine
+from clussvc.consensus.devices.factory import device_opener, names_quorum_type, open_device
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.consensus.disk.erasure import HANDOVER_MS
-from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
-from clussvc.global_update.updates import SetQuorum
-from clussvc.linux.storage.disk_names import DiskNames
-from clussvc.linux.storage.multipath import maps
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
-from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices.discovery import DeviceFacts, candidates, examine
-from clussvc.quorum.devices.factory import device_opener, names_quorum_type, open_device
-from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,
@@ -39,6 +35,10 @@ from clussvc.quorum.disk.layout import (
 )
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_suitability import check_free, check_unclaimed, clear_registrations
+from clussvc.state.apply.quorum.change import check_quorum, set_quorum
+from clussvc.state.updates import SetQuorum
+from clussvc.system.storage.disk_names import DiskNames
+from clussvc.system.storage.multipath import maps
 
 DEVICE_TIMEOUT_MS = 1_000
 """I/O timeout after which a quorum disk counts as temporarily lost."""

@@ -12,12 +12,11 @@ import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from clussvc.admin.access import QuorumDevice, Registrants
+from clussvc.consensus.devices.discovery import DeviceFacts
 from clussvc.consensus.disk.thread import reservation_key
-from clussvc.linux.storage.disk_names import DiskNames
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.ports import QuorumDevice, Registrants
-from clussvc.quorum.devices.discovery import DeviceFacts
 from clussvc.quorum.disk.layout import (
     FIRST_AREA_SECTOR,
     FIRST_SLOT_SECTOR,
@@ -28,6 +27,7 @@ from clussvc.quorum.disk.layout import (
     decode_slots,
     decode_superblock,
 )
+from clussvc.system.storage.disk_names import DiskNames
 
 INSPECTED_SECTORS = 32
 """Number of sectors at the start of the disk that must be empty. File systems and partition tables keep their

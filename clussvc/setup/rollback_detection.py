@@ -27,9 +27,9 @@ from typing import Final
 
 import structlog
 
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system.files import write_atomically
 
 HIGH_WATER_SUFFIX: Final = ".past"
 REVERTED_NAME: Final = "forgotten"

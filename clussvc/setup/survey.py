@@ -16,16 +16,16 @@ from pathlib import Path
 from typing import Any
 
 from clussvc import __version__
-from clussvc.comms.net_probe import probe_paths, start_echo
-from clussvc.linux.host.hypervisor import is_virtual
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.storage.reserved_disks import reports_reservations
+from clussvc.consensus.devices.discovery import candidates
+from clussvc.consensus.transport.net_probe import probe_paths, start_echo
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.devices.discovery import candidates
 from clussvc.setup.bootstrap import refuse_second_cluster
 from clussvc.setup.extensions import call_extensions
 from clussvc.setup.local_addresses import reachable_addresses
 from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE
+from clussvc.system.host.hypervisor import is_virtual
+from clussvc.system.net import rtnetlink
+from clussvc.system.storage.reserved_disks import reports_reservations
 
 
 def inventory(directory: Path) -> dict[str, Any]:

@@ -11,10 +11,10 @@ import structlog
 
 from clussvc.admin.endpoints import WAITING_SUFFIX
 from clussvc.admin.server import make_reachable
-from clussvc.comms.key_ring import member_contexts
-from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
-from clussvc.linux.files import finish_change, write_atomically
+from clussvc.consensus.transport.key_ring import member_contexts
+from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system.files import finish_change, write_atomically
 
 log = structlog.get_logger()
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError, amount_of
 from cluster_cli import commands
 from cluster_cli.cluster_exe import properties
 from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, Invocation, OptionSpec, Run, action, modifier, query
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError, amount_of
 
 LISTINGS: Final = ("properties", "privproperties")
 

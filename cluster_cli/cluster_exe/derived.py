@@ -9,6 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter, commands_of
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF, YES
 from cluster_cli.cluster_exe.spec import (
     ANY_ACTION,
@@ -21,10 +25,6 @@ from cluster_cli.cluster_exe.spec import (
 )
 from cluster_cli.commands import find_subject
 from cluster_cli.commands.common import converted
-from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 def object_of(word: str) -> ObjectSpec:

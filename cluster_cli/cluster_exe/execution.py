@@ -17,6 +17,9 @@ from clussvc.api.support.owners import Owner
 from clussvc.model import messages
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.session import ACCEPTED_BY_WINDOWS, FAILURES, CommandFailed, Session, report_of, wait_limit
 from cluster_cli import commands, streams
 from cluster_cli.cluster_exe import derived
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
@@ -25,9 +28,6 @@ from cluster_cli.cluster_exe.spec import Invocation, declared_command
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
 from cluster_cli.commands.services import running
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output import render
-from cluster_cli.session import ACCEPTED_BY_WINDOWS, FAILURES, CommandFailed, Session, report_of, wait_limit
 
 BAD_SYNTAX = Win32.INVALID_PARAMETER
 

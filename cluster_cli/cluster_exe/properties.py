@@ -6,20 +6,21 @@ from dataclasses import replace
 
 from clussvc import api
 from clussvc.api.support.owners import Owner
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.spec import Invocation, Option
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
-def values_of(line: Invocation) -> commands.secret_values.Values:
+def values_of(line: Invocation) -> secret_values.Values:
     """Return the assignments of /prop and /priv, and the names of /secret."""
     common, private = (
         option.assignments if (option := line.find(name)) else () for name in ("properties", "privproperties")
     )
-    return commands.secret_values.Values(common, private, [*filter(None, split_list(line.argument("secret") or ""))])
+    return secret_values.Values(common, private, [*filter(None, split_list(line.argument("secret") or ""))])
 
 
 def run(session: Session, line: Invocation) -> Screen:
@@ -68,11 +69,11 @@ def with_files_read(line: Invocation) -> Invocation:
                 "With /quorum, /secretfile:path=FILE takes the place of /path, and /secretfile:credential=FILE that of "
                 "/credential."
             )
-        return _with_option(line, Option(name=name, argument=commands.secret_values.read_files(sources)[0].text))
+        return _with_option(line, Option(name=name, argument=secret_values.read_files(sources)[0].text))
     option = line.find("template") or line.find("privproperties") or Option(name="privproperties")
     if sources and option.names:
         raise UsageError("/secretfile cannot be combined with /usedefault.")
-    read = commands.secret_values.read_files(sources, (one.name for one in option.assignments))
+    read = secret_values.read_files(sources, (one.name for one in option.assignments))
     if option.name == "template":
         read = [replace(one, name=one.name.casefold()) for one in read]
     line = _with_option(line, replace(option, assignments=(*option.assignments, *read)))

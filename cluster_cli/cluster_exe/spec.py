@@ -10,11 +10,11 @@ from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from clussvc.api.support.arguments import Assigned
+from clussvc.plugin.commands.declaration import Command, commands_of
+from clussvc.plugin.commands.kinds import Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
-from cluster_cli.commands.declaration import Command, commands_of
-from cluster_cli.commands.kinds import Word
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 @unique

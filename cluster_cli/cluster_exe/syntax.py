@@ -20,12 +20,12 @@ from typing import Final
 
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
+from clussvc.plugin.commands.lists import split_list
 from cluster_cli.cluster_exe import modifiers
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.cluster_exe.objects.cluster import CLUSTER
 from cluster_cli.cluster_exe.spec import Argument, Invocation, ObjectSpec, Option, OptionSpec
 from cluster_cli.commands import DERIVED, SUBJECTS, installed_subjects, is_derived
-from cluster_cli.inputs.lists import split_list
 
 
 class SyntaxProblem(Exception):

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Query
+from clussvc.plugin.commands.lists import split_list
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, Option
-from cluster_cli.inputs.lists import split_list
 
 PROPERTIES: Final = {
     r"\w*AdminExtensions": "the console shows every type from its declaration",

@@ -8,7 +8,7 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from clussvc.resources.types.manifests import BUILT_IN, Manifest
+from clussvc.resources.manifests import BUILT_IN, Manifest
 
 
 class Subject(NamedTuple):
@@ -31,7 +31,7 @@ SECTIONS: Final = {
         "join": Subject("nodes.setup", "Make this machine a node of a cluster."),
         "status": Subject("diagnosis.status", "Show the health of the cluster or of one group."),
         "deploy": Subject(
-            "clussvc.deployment.commands", "Roll out a YAML file or a property; show the history; roll back.", "apply"
+            "rollouts.deployment", "Roll out a YAML file or a property; show the history; roll back.", "apply"
         ),
         "template": Subject("services.types", "Show the templates, each of which creates a whole service."),
         "group": Subject("services.group", "Create, start, stop, move and configure groups."),
@@ -69,7 +69,7 @@ SECTIONS: Final = {
         "operation": Subject(
             "administration.operation", "Follow and cancel restores, upgrades and other long operations."
         ),
-        "patch": Subject("clussvc.patching.commands", "Update and reboot the nodes, one at a time.", "run"),
+        "patch": Subject("rollouts.patching", "Update and reboot the nodes, one at a time.", "run"),
         "rebalance": Subject("services.maintenance", "Move running groups to better nodes."),
         "stop": Subject("nodes.whole_cluster", "Stop all groups, then all nodes."),
         "start": Subject("nodes.whole_cluster", "Start all nodes."),
@@ -104,7 +104,7 @@ DERIVED: Final = ("deploy", *_PACKAGES, "operation", "api", "token", "patch", "s
 
 def installed_subjects() -> dict[str, Subject]:
     """Return the subjects of installed packages. This searches the file system, but imports none of them."""
-    from clussvc.packages import discovery
+    from clussvc.admin.packages import discovery
 
     offered = (one for one in discovery.installed() if one.problem or discovery.has_part(one, "commands"))
     return {manifest.word: _subject_of(manifest) for manifest in offered if manifest.word not in SUBJECTS}
@@ -125,7 +125,6 @@ def is_derived(word: str) -> bool:
 if TYPE_CHECKING:
     from cluster_cli.commands import common as common
     from cluster_cli.commands import properties as properties
-    from cluster_cli.commands import secret_values as secret_values
     from cluster_cli.commands.administration import access as access
     from cluster_cli.commands.administration import backups as backups
     from cluster_cli.commands.administration import configuration as configuration

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.engine.cluster import Outcome
 from clussvc.api.requests import R
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
@@ -18,13 +19,19 @@ from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Outcome
+from clussvc.plugin.commands.declaration import IGNORED, argument, flag, option, query, together
+from clussvc.plugin.commands.kinds import NODE, TEXT, TIME, Number, Word
+from clussvc.plugin.commands.output import tables
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import (
+    STATUS_PENDING,
+    STATUS_RESOURCE_FAILED,
+    CommandFailed,
+    Session,
+    UsageError,
+    WaitState,
+)
 from cluster_cli import commands
-from cluster_cli.commands.declaration import IGNORED, argument, flag, option, query, together
-from cluster_cli.commands.kinds import NODE, TEXT, TIME, Number, Word
-from cluster_cli.output import tables
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, UsageError, WaitState
 
 MEMBERSHIP_S = 30.0
 SETTLE_S: Final = 12.0

@@ -15,15 +15,15 @@ from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import split_entry
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
+from clussvc.plugin.commands.kinds import PROPERTY, SETTING, LocalFile, Word
+from clussvc.plugin.commands.lists import joined
+from clussvc.plugin.commands.output import tables, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.secret_values import Values
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli import commands
-from cluster_cli.commands import secret_values
-from cluster_cli.commands.declaration import argument, change, flag, option, query, together
-from cluster_cli.commands.kinds import PROPERTY, SETTING, LocalFile, Word
-from cluster_cli.commands.secret_values import Values
-from cluster_cli.inputs.lists import joined
-from cluster_cli.output import tables, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError
 
 _WITH_UNIT: Final = r"(?i)\s*-?[0-9][0-9.]* ?[a-z]"
 

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
-from cluster_cli.commands.declaration import option, together
-from cluster_cli.commands.kinds import FILE, Word
-from cluster_cli.session import Session, UsageError
+from clussvc.plugin.commands.declaration import option, together
+from clussvc.plugin.commands.kinds import FILE, Word
+from clussvc.plugin.commands.session import Session, UsageError
 
 VARIABLES: Final = together(
     option(
@@ -44,8 +44,8 @@ def opened(session: Session, file: str, words: Sequence[str], variable_file: str
 def _variables(words: Sequence[str], file: str | None) -> dict[str, str] | None:
     from pathlib import Path
 
+    from clussvc.plugin.commands.environment_files import NAME, parse_environment
     from cluster_cli.inputs import local_files
-    from cluster_cli.inputs.environment_files import NAME, parse_environment
 
     if not words and not file:
         return None

@@ -11,9 +11,9 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
+from clussvc.plugin.commands.output import render
 from cluster_cli.completion import cluster_exe, linux_style
 from cluster_cli.completion.names import FileNames, Names
-from cluster_cli.output import render
 from cluster_cli.verbs import program
 from cluster_cli.verbs.words import has_slash_option, split_words
 

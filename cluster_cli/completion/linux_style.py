@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from cluster_cli.commands.kinds import PROPERTY, SETTING
+from clussvc.plugin.commands.kinds import PROPERTY, SETTING
 from cluster_cli.completion.names import Names, assignments
 from cluster_cli.verbs import program
 

@@ -10,7 +10,7 @@ from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.api.requests import Query, R
 from clussvc.api.support.owners import Owner
 from clussvc.model.errors import ClusterError
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands.session import CommandFailed
 
 TIMEOUT_S: Final = 1.0
 
@@ -90,10 +90,10 @@ class Names:
 
     def template_values(self, template: str) -> list[str]:
         """Return the names of the values that a template takes."""
-        from cluster_cli import templates
+        from clussvc.plugin.commands import templates
 
         try:
-            return list(templates.find(template).values)
+            return list(templates.find_template(template).values)
         except CommandFailed:
             return []
 
@@ -106,7 +106,7 @@ def assignments(names: Iterable[str], prefix: str) -> list[str]:
 
 
 def _templates() -> list[Any]:
-    from cluster_cli import templates
+    from clussvc.plugin.commands import templates
 
     try:
         return templates.current_templates()

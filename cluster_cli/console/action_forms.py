@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any, Final
 
-from clussvc.packages import discovery
-from clussvc.resources.types.manifests import Manifest
-from cluster_cli.commands.actions import DECLARED, Action
-from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
-from cluster_cli.commands.kinds import LocalFile
+from clussvc.admin.packages import discovery
+from clussvc.plugin.commands.actions import DECLARED, Action
+from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter, commands_of
+from clussvc.plugin.commands.kinds import LocalFile
+from clussvc.resources.manifests import Manifest
 from cluster_cli.console.calls import key_of
 from cluster_cli.console.fields import Control, Field
 

@@ -11,11 +11,11 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import connect
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.console import commands, details, fields, log_search, nlb_control
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.output import drawings
-from cluster_cli.session import Session, UsageError
 
 GROUPS_SHOWN: Final = 100
 """How many groups a page lists. The others are found by searching."""

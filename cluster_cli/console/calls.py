@@ -15,16 +15,16 @@ from typing import Any, Final
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret, masked_text
 from clussvc.model.user_input.programs import split_entry
+from clussvc.plugin.commands.declaration import Parameter, commands_of
+from clussvc.plugin.commands.kinds import SETTING, LocalFile
+from clussvc.plugin.commands.lists import joined, split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import UsageError
 from cluster_cli.commands import common, properties
-from cluster_cli.commands.declaration import Parameter, commands_of
-from cluster_cli.commands.kinds import SETTING, LocalFile
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
-from cluster_cli.inputs.lists import joined, split_list
 from cluster_cli.inputs.local_files import for_remote_user
-from cluster_cli.output.render import Screen
-from cluster_cli.session import UsageError
 
 _NO_EQUIVALENT: Final = "# A command line cannot express the list {name}. Use a YAML file with 'cluster config apply'."
 

@@ -12,7 +12,10 @@ from clussvc.api.requests import Change
 from clussvc.model.messages import Message
 from clussvc.model.security.risks import Risk
 from clussvc.model.security.secrets import MASK
-from cluster_cli.commands import preview
+from clussvc.plugin.commands import preview
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CHANGES_AT_ONCE, FAILURES, UsageError, WhatIfStop, report_of
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.services import running
 from cluster_cli.console import previews
@@ -20,9 +23,6 @@ from cluster_cli.console.calls import Call
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import OperationRuns, PageSession
 from cluster_cli.console.transfers import Transfers
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CHANGES_AT_ONCE, FAILURES, UsageError, WhatIfStop, report_of
 
 NOTES_MAX: Final = 20
 _NOTHING: Final = Screen(text="", data=None)

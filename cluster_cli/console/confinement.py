@@ -17,14 +17,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TextIO
 
+from clussvc.admin.packages import discovery
 from clussvc.model.win32 import Win32
-from clussvc.packages import discovery
-from cluster_cli import templates
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands import templates
+from clussvc.plugin.commands.session import CommandFailed
 
 _GUARDED: Final = ("open", "os.", "subprocess.", "sqlite3.", "ctypes.dlopen", "_thread.start", "socket.")
 """The beginnings of the names of the audit events that are refused, unless :func:`_is_allowed` makes an exception."""
-_PACKAGE: Final = templates.SHIPPED.parent
+_PACKAGE: Final = Path(__file__).parents[1]
 _ON_ONE_FILE: Final = ("open", "os.listdir", "os.scandir", "os.mkdir", "os.remove", "os.chmod", "os.utime")
 
 
@@ -58,7 +58,7 @@ def confined(socket_path: str, directory: Path | None) -> Iterator[None]:
     """Let this thread only connect to the service, use the files in ``directory``, and read our code and templates."""
     _install_hook()
     packages = [discovery.directory_of(one) for one in discovery.manifests(fresh=True) if not one.problem]
-    _thread.reach = _Reach(socket_path, directory, (_PACKAGE, templates.ADDED, *packages))
+    _thread.reach = _Reach(socket_path, directory, (_PACKAGE, templates.SHIPPED, templates.ADDED, *packages))
     try:
         yield
     finally:

@@ -13,13 +13,13 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final, Literal
 
 from clussvc import api
+from clussvc.admin.packages import discovery
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS, split_entry
-from clussvc.packages import discovery
-from cluster_cli import templates
-from cluster_cli.session import Session
+from clussvc.plugin.commands import templates
+from clussvc.plugin.commands.session import Session
 
 Control = Literal["text", "number", "flag", "choice", "list", "secret", "entries"]
 """``entries`` is a secret list whose items have names, by which they are changed one by one."""

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from clussvc.model.errors import ClusterError
-from clussvc.tls import load_keys, named_context, own_hosts, server_context
+from clussvc.system.tls import load_keys, named_context, own_hosts, server_context
 
 
 class ServerIdentity:
@@ -37,7 +37,7 @@ class ServerIdentity:
     def fingerprint(self) -> str:
         """Return the SHA-256 fingerprint that a browser shows."""
         if self._names:
-            from clussvc.comms.named_certificate import named_certificate
+            from clussvc.consensus.transport.named_certificate import named_certificate
 
             text = named_certificate(self._keys, own_hosts(self._names, self._addresses)).decode()
         else:
@@ -57,7 +57,7 @@ class ServerIdentity:
         return context
 
     def _context_for(self, hosts: tuple[str, ...]) -> ssl.SSLContext:
-        from clussvc.comms.named_certificate import load_named_certificate
+        from clussvc.consensus.transport.named_certificate import load_named_certificate
 
         context = self._stored_context()
         try:

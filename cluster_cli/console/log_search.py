@@ -10,7 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
-from cluster_cli.session import Session
+from clussvc.plugin.commands.session import Session
 
 LINES_MAX: Final = 1_000
 PARTS_MAX: Final = 200

@@ -22,16 +22,16 @@ from typing import Any, Final, cast
 
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
-from clussvc.http_server import HttpServer, Limits, Request, Response
-from clussvc.linux.net.freebind import listen_early
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.session import CommandFailed
+from clussvc.system.http_server import HttpServer, Limits, Request, Response
+from clussvc.system.net.freebind import listen_early
 from cluster_cli.console import api
 from cluster_cli.console.confinement import take_standard_streams
 from cluster_cli.console.identity import ServerIdentity
 from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
 from cluster_cli.console.slots import Slots
 from cluster_cli.console.tokens import Grant, TokenStore
-from cluster_cli.session import CommandFailed
 
 PAGES: Final = Path(__file__).with_name("pages")
 KINDS: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}

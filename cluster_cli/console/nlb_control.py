@@ -9,12 +9,13 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc import api
-from cluster_cli.commands import common, preview
+from clussvc.plugin.commands import preview
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import WhatIfStop
+from cluster_cli.commands import common
 from cluster_cli.console import commands
 from cluster_cli.console.session import PageSession
 from cluster_cli.nlb.commands import control_hosts, describe_control
-from cluster_cli.output.render import Screen
-from cluster_cli.session import WhatIfStop
 
 
 def run(session: PageSession, command: str, farm: str, host: str, request: Mapping[str, Any]) -> dict[str, Any]:

@@ -12,8 +12,8 @@ from clussvc.api.support.arguments import Shown
 from clussvc.model.properties import PROPERTIES, find_property
 from clussvc.model.security.mask import MASK
 from clussvc.model.user_input import units
+from clussvc.plugin.commands.session import Session
 from cluster_cli.console.fields import Field, common_field, private_field
-from cluster_cli.session import Session
 
 PRIVATE: Final = "Parameters/"
 _LOG_LEVELS: Final = tuple(enumerate(("critical", "error", "warning", "info", "debug")))

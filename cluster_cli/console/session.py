@@ -7,14 +7,14 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.admin.packages import guard
 from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
 from clussvc.api.support.arguments import Shown
 from clussvc.api.support.roles import Role
 from clussvc.model.security.risks import Risk, risks_report, unaccepted
 from clussvc.model.win32 import Win32
-from clussvc.packages import guard
+from clussvc.plugin.commands.session import CommandFailed, Session, WhatIfStop
 from cluster_cli.console.confinement import only_in_a_terminal
-from cluster_cli.session import CommandFailed, Session, WhatIfStop
 
 _NOT_IN_BATCHES: Final = (api.cluster.set_quorum, api.cluster.set_witness, api.cluster.set_witness_store)
 """The changes of quorum, which need a log entry of their own. Their values are compared just before."""

@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass, field
 from typing import Final
 
-from clussvc.linux.syscalls import boottime_s
+from clussvc.system.syscalls import boottime_s
 
 TOKENS_MAX: Final = 1_000
 PER_USER_MAX: Final = 100

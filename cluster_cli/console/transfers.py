@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.win32 import Win32
-from cluster_cli.session import CommandFailed, Session
+from clussvc.plugin.commands.session import CommandFailed, Session
 
 UPLOAD_BYTES_MAX: Final = 32 << 20
 """Limit of a request's uploads after decompression. The request that carries them has a lower limit."""

@@ -14,16 +14,16 @@ import falcon
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.admin.packages import discovery
 from clussvc.api.requests import StartType
-from clussvc.http_server import Request, Response
 from clussvc.model.errors import ClusterError
-from clussvc.packages import discovery
+from clussvc.plugin.commands.session import CommandFailed
+from clussvc.system.http_server import Request, Response
 from cluster_cli.console.slots import Slots
 from cluster_cli.http_api import events, openapi, uploads, wsgi
 from cluster_cli.http_api.callers import Client, Service
 from cluster_cli.http_api.errors import STATUSES, ApiError, bad_argument, from_service
 from cluster_cli.http_api.routes import BASE, Arguments, Route, find_route, routes
-from cluster_cli.session import CommandFailed
 
 KEY_IGNORED: Final = "This request is not a change, so its Idempotency-Key was ignored. Repeating it runs it again."
 STILL_RUNNING: Final = "The operation is still running. Repeat this request with wait_ms=30000 until 'ended' is true."

@@ -7,7 +7,7 @@ from typing import Any, Final, TypedDict
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import fields_of
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands.session import CommandFailed
 
 STATUSES: Final = {
     400: "The request is malformed, or an argument is invalid.",

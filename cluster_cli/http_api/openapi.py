@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from clussvc import __version__
-from clussvc.packages import discovery
+from clussvc.admin.packages import discovery
 from cluster_cli.http_api import events
 from cluster_cli.http_api.errors import STATUSES, Error
 from cluster_cli.http_api.routes import BASE, Route, package_routes, routes

@@ -1,4 +1,4 @@
-"""Runs a WSGI application on :mod:`clussvc.http_server`, whose limits and TLS therefore apply."""
+"""Runs a WSGI application on :mod:`clussvc.system.http_server`, whose limits and TLS therefore apply."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Callable, Generator, Iterable
 from typing import Any, Final
 from urllib.parse import unquote
 
-from clussvc.http_server import Request, Response
+from clussvc.system.http_server import Request, Response
 
 CONNECTION: Final = "clussvc.connection"
 """The key of the TLS socket in the environment."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.win32 import Win32
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands.session import CommandFailed
 
 CHARACTERS_MAX: Final = 16 << 20
 """As much as the imported file itself may have."""

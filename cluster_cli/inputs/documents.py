@@ -17,19 +17,19 @@ from typing import Any, Final
 import yaml
 
 from clussvc.api.support.sizes import check_document, require_size
-from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
+from clussvc.system.files import replace_file
 from cluster_cli.inputs import yaml_size
 from cluster_cli.inputs.local_files import read_source
 from cluster_cli.inputs.locations import Locations
 from cluster_cli.inputs.sources import ReadFile, resolve_sources
 from cluster_cli.inputs.variables import Variables
 from cluster_cli.inputs.yaml_errors import ODD_SPACE, describe_error, odd_space
-from cluster_cli.session import CommandFailed
 
 BYTES_MAX: Final = 256 << 20
 """Size limit of a file. With its indentation, YAML can be much longer than the request that it becomes."""

@@ -15,7 +15,7 @@ from clussvc.model.records import Selection
 from clussvc.model.service_log.event_names import EVENTS
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.model.win32 import Win32
-from cluster_cli.session import CommandFailed, Session
+from clussvc.plugin.commands.session import CommandFailed, Session
 
 KINDS: Final = ("cluster", "node", "group", "resource", "network", "fence", "resourcetype")
 _SERVED: Final = ("group", "resource", "node", "network", "fence")

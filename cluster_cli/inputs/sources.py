@@ -8,8 +8,8 @@ from typing import Any, TypeGuard
 from clussvc.api.support.sizes import REQUEST, too_large
 from clussvc.model.user_input.config_files import SOURCE
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
+from clussvc.plugin.commands.environment_files import environment_items
 from cluster_cli.inputs import yaml_size
-from cluster_cli.inputs.environment_files import environment_items
 from cluster_cli.inputs.locations import Locations
 
 ReadFile = Callable[[str], str]

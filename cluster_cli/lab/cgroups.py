@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.cgroups import ControlGroup
-from clussvc.linux.process.limits import V1_PREFIX_FILE, remove_v1_groups
+from clussvc.system.process.cgroups import ControlGroup
+from clussvc.system.process.limits import V1_PREFIX_FILE, remove_v1_groups
 
 _V2_ON_HYBRID_HOST: Final = "/sys/fs/cgroup/unified"
 _V2_ON_MACHINE: Final = "/run/cgroup2"

@@ -32,8 +32,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, ClassVar, Final, Literal, Protocol
 
-from clussvc.linux.host.distribution import detect
-from clussvc.linux.process.procfs import all_processes, environment_of, stat_fields
+from clussvc.system.host.distribution import detect
+from clussvc.system.process.procfs import all_processes, environment_of, stat_fields
 from cluster_cli.lab import drops, private_dirs, slow_disks
 from cluster_cli.lab.cgroups import remove_groups
 from cluster_cli.lab.frozen_disks import discard_suspended_disks

@@ -21,7 +21,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
-from clussvc.linux.host.distribution import detect
+from clussvc.system.host.distribution import detect
 
 UNSHARE: Final = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc")
 SYSCTL: Final = Path("/proc/sys")

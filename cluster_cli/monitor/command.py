@@ -8,10 +8,10 @@ from collections.abc import Callable
 
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli.monitor.feed import Feed
 from cluster_cli.monitor.layout import plain
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 
 def run(session: Session, explain: Callable[[str], str], *, once: bool) -> Screen:

@@ -12,8 +12,8 @@ from typing import Any, cast
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.session import Session
 from cluster_cli.monitor.layout import MonitorData
-from cluster_cli.session import Session
 
 LINES = 200
 EVENTS_MAX = 50

@@ -6,9 +6,9 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 
 NOT_HEALTHY: Final = 13
 """ERROR_INVALID_DATA, as for a validation that fails."""

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 
 STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "unknown": 3}
 """The exit codes, which are those of a monitoring plugin."""

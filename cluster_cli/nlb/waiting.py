@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_CANCELLED, CommandFailed, Session
 from cluster_cli import commands
 from cluster_cli.nlb.syntax import NlbInvocation
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session
 
 POLL_INTERVAL_S: Final = 0.4
 """Each poll queries all hosts."""

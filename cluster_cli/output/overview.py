@@ -14,8 +14,8 @@ from typing import Any, Final
 
 from clussvc.model.user_input import units
 from clussvc.model.user_input.text import width
-from cluster_cli.output import databases, restore_tests, tables, terminal
-from cluster_cli.output.terminal import Paint, cell, shortened
+from clussvc.plugin.commands.output import databases, restore_tests, tables, terminal
+from clussvc.plugin.commands.output.terminal import Paint, cell, shortened
 
 Data = Mapping[str, Any]
 

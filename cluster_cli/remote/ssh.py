@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 from clussvc.model.win32 import Win32
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands.session import CommandFailed
 
 SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 TIMEOUT_S: Final = 300.0

@@ -15,9 +15,9 @@ from clussvc.diagnostics.validate.rows import finding_row, worst_first
 from clussvc.model.ids import NODES_MAX
 from clussvc.model.settings import find_profile
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
 from clussvc.setup.node_config import DEFAULT_PORT
 from cluster_cli.remote import ssh
-from cluster_cli.session import CommandFailed
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,8 +6,8 @@ import sys
 from typing import Final
 
 from clussvc.model.reports import Report
+from clussvc.plugin.commands.output import render, terminal
 from cluster_cli.exit_codes import ExitCode as ExitCode
-from cluster_cli.output import render, terminal
 
 _BY_CODE: Final = {
     "bad-document": ExitCode.USAGE,

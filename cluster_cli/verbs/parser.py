@@ -6,8 +6,8 @@ from typing import Any
 
 import click
 
-from cluster_cli.commands import kinds
-from cluster_cli.commands.declaration import Command, Parameter
+from clussvc.plugin.commands import kinds
+from clussvc.plugin.commands.declaration import Command, Parameter
 from cluster_cli.verbs.session import LinuxSession
 from cluster_cli.verbs.words import COMMON
 

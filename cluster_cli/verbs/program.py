@@ -9,12 +9,13 @@ from typing import Any, Final, NamedTuple
 import click
 
 from clussvc.model.reports import Report
+from clussvc.plugin.commands import declaration
+from clussvc.plugin.commands.declaration import commands_of
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.session import UsageError
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
-from cluster_cli.commands import SECTIONS, SUBJECTS, declaration, find_subject, installed_subjects
-from cluster_cli.commands.declaration import commands_of
-from cluster_cli.output import render
-from cluster_cli.session import UsageError
+from cluster_cli.commands import SECTIONS, SUBJECTS, find_subject, installed_subjects
 from cluster_cli.verbs import aliases
 from cluster_cli.verbs.aliases import is_reserved
 from cluster_cli.verbs.errors import ExitCode, print_failure

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from cluster_cli.session import UsageError
+from clussvc.plugin.commands.session import UsageError
 
 VARIABLE: Final = "CLUSSVC_WAIT"
 _ANSWERS: Final = {"yes": True, "true": True, "1": True, "no": False, "false": False, "0": False}

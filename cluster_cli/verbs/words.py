@@ -6,10 +6,10 @@ import itertools
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from clussvc.plugin.commands import kinds
+from clussvc.plugin.commands.declaration import Command, Parameter, commands_of, flag, option
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.cluster_exe.syntax import is_option
-from cluster_cli.commands import kinds
-from cluster_cli.commands.declaration import Command, Parameter, commands_of, flag, option
 from cluster_cli.verbs import aliases
 
 WAIT_S_MAX: Final = 86_400

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from clussvc.http_server import HttpServer, Limits, Response
+from clussvc.system.http_server import HttpServer, Limits, Response
 
 pytestmark = pytest.mark.suite("loopback")
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc import masking
-from clussvc.fencing.agent_run import run_agent
 from clussvc.model.security.redaction import Redactor
-from clussvc.patching.node import jobs
+from clussvc.monitor.fencing.agent_run import run_agent
+from clussvc.rollouts.patching.node import jobs
+from clussvc.system import masking
 
 SECRET = "QWERTZUIOP"
 LONG = "".join(random.Random(1).choices(string.ascii_uppercase, k=300))

@@ -25,6 +25,6 @@ def _caller_is_named_root(monkeypatch):
 @pytest.fixture(autouse=True)
 def _restarts_are_not_watched(monkeypatch):
     """Save two seconds for each instance. tests/operations covers that wait, with a virtual clock."""
-    monkeypatch.setattr("clussvc.operations.kinds.rolling_restart.STABLE_FOR_S", 0)
+    monkeypatch.setattr("clussvc.api.engine.kinds.rolling_restart.STABLE_FOR_S", 0)
     monkeypatch.setattr("cluster_cli.commands.common.SETTLE_S", 0)
-    monkeypatch.setattr("clussvc.operations.kinds.rolling_restart.min_healthy_s", lambda instance: 0)
+    monkeypatch.setattr("clussvc.api.engine.kinds.rolling_restart.min_healthy_s", lambda instance: 0)

@@ -19,11 +19,40 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.admin.console_sessions import ConsoleSessions
-from clussvc.constraints.availability import stopping_dependents
-from clussvc.fencing.agents import AgentMetadata
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.updates import (
+from clussvc.groups.planning.planner import plan
+from clussvc.model import reports
+from clussvc.model.config import Config, FenceDevice, Group, Interface, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.operations import running
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
+from clussvc.model.reports import Report
+from clussvc.model.resources.conditions import RELOAD_DUE, code_in
+from clussvc.model.resources.config_check import Remark
+from clussvc.model.resources.figures import ClusterFigures
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
+from clussvc.model.security.redaction import Redactor
+from clussvc.model.states import MoveCause, NodePhase, ResourceState
+from clussvc.model.view import LiveView, PeerView
+from clussvc.monitor.fencing.agents import AgentMetadata
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations, is_built_in_name
+from clussvc.plugin.sdk.hook_runner import run_hook
+from clussvc.plugin.types.config_check import run_check
+from clussvc.quorum.membership.regroup import next_eviction
+from clussvc.quorum.membership.timing_advice import TimingMeasured
+from clussvc.service.known_secrets import KnownSecrets
+from clussvc.service.resource_types.packages import Packages
+from clussvc.service.resource_types.problem_cache import ProblemCache
+from clussvc.service.workers.operations import run_operation
+from clussvc.state.apply.entry import apply
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.availability import stopping_dependents
+from clussvc.state.hooks.calls import Answer
+from clussvc.state.updates import (
     AddJoinToken,
     AdmitNode,
     AllowStart,
@@ -45,36 +74,7 @@ from clussvc.global_update.updates import (
     StartOperation,
     Update,
 )
-from clussvc.groups.planning.planner import plan
-from clussvc.linux.storage.disk_names import DiskNames
-from clussvc.membership.regroup import next_eviction
-from clussvc.membership.timing_advice import TimingMeasured
-from clussvc.model import reports
-from clussvc.model.config import Config, FenceDevice, Group, Interface, Resource
-from clussvc.model.errors import ClusterError
-from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.operations import running
-from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
-from clussvc.model.reports import Report
-from clussvc.model.resources.conditions import RELOAD_DUE, code_in
-from clussvc.model.resources.config_check import Remark
-from clussvc.model.resources.figures import ClusterFigures
-from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
-from clussvc.model.security.redaction import Redactor
-from clussvc.model.states import MoveCause, NodePhase, ResourceState
-from clussvc.model.view import LiveView, PeerView
-from clussvc.resource_manager.hooks.calls import Answer
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations, is_built_in_name
-from clussvc.resources.types.config_check import run_check
-from clussvc.resources.types.hook_runner import run_hook
-from clussvc.service.known_secrets import KnownSecrets
-from clussvc.service.resource_types.packages import Packages
-from clussvc.service.resource_types.problem_cache import ProblemCache
-from clussvc.service.workers.operations import run_operation
+from clussvc.system.storage.disk_names import DiskNames
 
 START_MS = 1_767_225_600_000
 """2026-01-01 00:00:00 UTC. Each log entry is one second later than the previous one."""

@@ -15,12 +15,12 @@ from clussvc.admin.console_sessions import LINK
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import Change, Query
-from clussvc.comms.authority import Authority, new_signing_request
+from clussvc.consensus.transport.authority import Authority, new_signing_request
+from clussvc.plugin.commands.session import Session
 from cluster_cli.cluster_exe.execution import run_command
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.console.main import Console
 from cluster_cli.console.tokens import Grant
-from cluster_cli.session import Session
 from tests.cli.fake_access import FakeAccess
 from tests.lab.browser import CHROMIUM, DESKTOP, TIMEOUT_MS
 

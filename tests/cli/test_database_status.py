@@ -8,21 +8,21 @@ from dataclasses import replace
 import pytest
 from click.testing import CliRunner
 
+from clussvc.admin.metrics.replication import replication_families
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.diagnostics.status.report import group_report
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import NodeDown
 from clussvc.groups.replica_users import reads_delayed_replica
 from clussvc.groups.server_identity import server_identity
-from clussvc.metrics.replication import replication_families
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
+from clussvc.plugin.commands.output.databases import summary
 from clussvc.resources.types.postgresql.exporter import metrics as database_families
 from clussvc.resources.types.postgresql.exporter.health_check import database_health
+from clussvc.state.result import with_resources
+from clussvc.state.updates import NodeDown
 from cluster_cli.main import main
-from cluster_cli.output.databases import summary
 from tests.cli.syntax.test_aliases import access, cluster  # noqa: F401
 from tests.unit.diagnostics.samples import ISOLATED, MEMBER, after
 

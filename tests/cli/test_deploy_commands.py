@@ -5,8 +5,8 @@ import json
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import ReportStops, SetResourceWarning
-from clussvc.operations.cluster import WaitState
+from clussvc.api.engine.cluster import WaitState
+from clussvc.state.updates import ReportStops, SetResourceWarning
 from cluster_cli.verbs.aliases import expand
 from tests.operations.harness import run_command
 from tests.operations.scenarios.deployment import FARM, Releases, program, web

@@ -11,17 +11,17 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.history import recorded
-from clussvc.global_update.updates import (
+from clussvc.model.ids import NodeId
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.records import Selection
+from clussvc.model.view import SuspensionView
+from clussvc.state.updates import (
     OnlineGroup,
     ReportLeaseNeed,
     ReportStates,
     ResourceFailure,
     SetResourceWarning,
 )
-from clussvc.model.ids import NodeId
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
-from clussvc.model.records import Selection
-from clussvc.model.view import SuspensionView
 from cluster_cli.main import execute
 from cluster_cli.output import overview
 from tests.cli.configuration.linux_style import linux_style

@@ -9,9 +9,9 @@ import shlex
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.reports import Severity
+from clussvc.state.updates import SetResourceWarning
 from cluster_cli import nlb_main
 from cluster_cli.main import execute
 from cluster_cli.routing import is_linux_style, run_linux_style

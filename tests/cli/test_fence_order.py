@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.state.nodes.fence_levels import fence_levels
 from tests.cli import fake_access
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster

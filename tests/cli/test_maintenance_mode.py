@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import AssignGroup, ConfirmNodeDown
 from clussvc.groups.planning.planner import plan
+from clussvc.state.updates import AssignGroup, ConfirmNodeDown
 from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 

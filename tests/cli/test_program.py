@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.server import AdminServer, TlsSettings
-from clussvc.comms.authority import Authority, new_signing_request
+from clussvc.consensus.transport.authority import Authority, new_signing_request
 from clussvc.setup.bootstrap import service_lock
 from tests.cli.fake_access import FakeAccess
 
@@ -25,7 +25,7 @@ HEAVY = (
     "asyncio",
     "structlog",
     "pysyncobj",
-    "clussvc.codec",
+    "clussvc.system.codec",
     "clussvc.model.monitor_messages",
     "Pyro5.server",
 )

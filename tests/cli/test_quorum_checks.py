@@ -8,8 +8,8 @@ from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.roles import Caller, Role
 from clussvc.diagnostics.resilience import tolerates_failure
-from clussvc.global_update.updates import SetWitness
 from clussvc.model.errors import ClusterError
+from clussvc.state.updates import SetWitness
 from tests.cli.fake_access import FakeAccess
 
 

@@ -27,8 +27,8 @@ def aged(node, *arguments, sent, **options):
     return native
 
 if sys.orig_argv[1:4] == ["-m", "clussvc.service.main", "run"]:
-    import clussvc.native
-    real, clussvc.native.Heartbeats = clussvc.native.Heartbeats, aged
+    import clussvc.system.native
+    real, clussvc.system.native.Heartbeats = clussvc.system.native.Heartbeats, aged
 """
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.cgroups import is_frozen_process
+from clussvc.system.process.cgroups import is_frozen_process
 from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import VIP, eventually
 from tests.adapters.resources.suspending import Counter, needs_freezer

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.cgroups import NO_FREEZER
 from clussvc.model.settings import find_profile
+from clussvc.system.process.cgroups import NO_FREEZER
 from cluster_cli.lab.cluster import GroupState
 from cluster_cli.lab.lab import Node, children_of, eventually
 from tests.adapters.fencing import test_watchdog

@@ -12,8 +12,8 @@ from clussvc.model.service_log import event_names
 from cluster_cli.exit_codes import STATUS_MEANINGS
 from tests.docs.pages import ROOT
 
-PROBLEM_SOURCES = [*(ROOT / "clussvc/diagnostics").rglob("*.py"), ROOT / "clussvc/nlb/farm_state.py"]
-EVENT_SOURCES = [*(ROOT / "clussvc/global_update").rglob("*.py"), *(ROOT / "clussvc/core").glob("*.py")]
+PROBLEM_SOURCES = [*(ROOT / "clussvc/diagnostics").rglob("*.py"), ROOT / "clussvc/state/farm_state.py"]
+EVENT_SOURCES = [*(ROOT / "clussvc/state").rglob("*.py"), *(ROOT / "clussvc/core").glob("*.py")]
 CODE_ARGUMENT = {"passed": 0, "warning": 0, "failure": 0, "result": 1, "_problem": 1}
 
 

@@ -12,11 +12,11 @@ import pytest
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.properties import find_property
 from clussvc.nlb.config.port_rule import parse_rules
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.commands import templates
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.service.main import _parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config
-from cluster_cli import templates
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.nlb.syntax import parse as parse_nlb
 from cluster_cli.routing import is_linux_style
@@ -84,7 +84,7 @@ def check_linux_style(arguments: list[str]) -> None:
         for each in given["settings"]:
             assert info.extensible or info.property_named(each.name) or find_property("resource", each.name), each.name
     if line.path == ("group", "create") and given["template"]:
-        values = templates.find(given["template"]).values
+        values = templates.find_template(given["template"]).values
         assert all(each.name in values or find_property("group", each.name) for each in given["settings"])
 
 

@@ -17,8 +17,8 @@ def test_the_core_survives_any_datagrams(tmp_path: Path) -> None:
     built = subprocess.run(
         [
             *("gcc", "-g", "-O2", "-std=c11", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"),
-            *("-DSTANDALONE", f"-I{ROOT / 'clussvc/native'}", "-o", str(program)),
-            *(str(ROOT / "tests/fuzz/heartbeat_fuzz.c"), str(ROOT / "clussvc/native/heartbeat_core.c")),
+            *("-DSTANDALONE", f"-I{ROOT / 'clussvc/system/native'}", "-o", str(program)),
+            *(str(ROOT / "tests/fuzz/heartbeat_fuzz.c"), str(ROOT / "clussvc/system/native/heartbeat_core.c")),
         ],
         capture_output=True,
         text=True,

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-CORE = ROOT / "clussvc/nlb/filter/core"
+CORE = ROOT / "clussvc/system/packet_filter/core"
 INPUTS = 40_000
 MIXTURES = 200
 
@@ -19,7 +19,7 @@ def test_the_filter_survives_any_frames(tmp_path: Path) -> None:
     built = subprocess.run(
         [
             *("gcc", "-g1", "-O1", "-std=c11", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"),
-            *("-DSTANDALONE", f"-I{CORE}", f"-I{ROOT / 'clussvc/native'}", "-o", str(program)),
+            *("-DSTANDALONE", f"-I{CORE}", f"-I{ROOT / 'clussvc/system/native'}", "-o", str(program)),
             *(str(ROOT / "tests/fuzz/nlb_fuzz.c"), str(CORE / "nlb_table.c")),
         ],
         capture_output=True,
@@ -45,7 +45,7 @@ def test_concurrent_writes_to_one_set_create_no_false_flow(tmp_path: Path) -> No
     subprocess.run(
         [
             # Do not use -O2: the compiler would then write both machine words of a key in one instruction.
-            *("gcc", "-g", "-O1", "-std=c11", "-pthread", f"-I{CORE}", f"-I{ROOT / 'clussvc/native'}"),
+            *("gcc", "-g", "-O1", "-std=c11", "-pthread", f"-I{CORE}", f"-I{ROOT / 'clussvc/system/native'}"),
             *("-o", str(program), str(ROOT / "tests/fuzz/nlb_sets_race.c"), str(CORE / "nlb_table.c")),
         ],
         check=True,

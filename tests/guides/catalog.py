@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from cluster_cli.templates import SCRIPTS
+from clussvc.plugin.commands.templates import SCRIPTS
 from tests.cluster.timing import LONG_LEASE
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage.multipath.paths import ScsiPath
+from clussvc.system.storage.multipath.paths import ScsiPath
 from tests.adapters.quorum.kernel_target import CORE, ISCSI
 from tests.adapters.resources.conftest import wait_until
 

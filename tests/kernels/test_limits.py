@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.cgroups import SERVICE_LEAF, group_of_process
-from clussvc.linux.process.limits import CPU, MEMORY, limit_problem
 from clussvc.model.monitor_messages import EventReported, TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState
+from clussvc.system.process.cgroups import SERVICE_LEAF, group_of_process
+from clussvc.system.process.limits import CPU, MEMORY, limit_problem
 from cluster_cli.lab.lab import REPOSITORY
 from tests.adapters.resources.conftest import WAIT_S, Driver, alive, read_pid, spec, wait_until
 

@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage.multipath import maps
-from clussvc.linux.storage.multipath.gate import PathGate, path_problem
-from clussvc.linux.storage.multipath.paths import ScsiPath
-from clussvc.linux.storage.protocols import scsi
-from clussvc.linux.storage.reserved_disks import key_of, reports_reservations
 from clussvc.model.monitor_messages import MonitorDied, ResourceReported, ResourceSpec, TakeOffline
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
+from clussvc.system.storage.multipath import maps
+from clussvc.system.storage.multipath.gate import PathGate, path_problem
+from clussvc.system.storage.multipath.paths import ScsiPath
+from clussvc.system.storage.protocols import scsi
+from clussvc.system.storage.reserved_disks import key_of, reports_reservations
 from tests.adapters.resources.conftest import Driver, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, suspendable
 from tests.adapters.resources.types.disk.machine import Machine, machine

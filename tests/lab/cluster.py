@@ -6,8 +6,8 @@ import signal
 import sys
 from pathlib import Path
 
-from clussvc.linux.process.cgroups import is_frozen_process
-from clussvc.linux.process.procfs import stat_fields
+from clussvc.system.process.cgroups import is_frozen_process
+from clussvc.system.process.procfs import stat_fields
 from cluster_cli.lab import cluster
 from cluster_cli.lab.cluster import GROUP, STEP_TIMEOUT_S, WEB_RESOURCES, WEB_SERVER, WORKER, GroupState, run_cli
 from cluster_cli.lab.lab import VIP, Node, eventually

@@ -10,8 +10,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from clussvc.consensus.devices import iscsi
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.devices import iscsi
 from cluster_cli.lab.lab import NETWORK, START_TIMEOUT_S, Lab, Node, environment, eventually
 
 ADDRESS = f"{NETWORK}.90"

@@ -21,7 +21,7 @@ VIP: Final = f"{NETWORK}.210"
 FARM: Final = "FARM"
 SERVER: Final = Path(__file__).with_name("balanced_server.py")
 CLIENTS: Final = Path(__file__).with_name("load_generator.py")
-HOST_PROCESS: Final = "clussvc.nlb.host.main"
+HOST_PROCESS: Final = "clussvc.resources.types.nlb.host.main"
 
 
 class Farm:

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pymysql
 
-from clussvc.comms.key_ring import KeyRing
+from clussvc.consensus.transport.key_ring import KeyRing
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.resources.types.mariadb.integrity.baseline import BaselineWriter
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck

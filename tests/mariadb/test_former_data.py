@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from clussvc.replication.sdk.kept_data import is_expendable
+from clussvc.plugin.replication.kept_data import is_expendable
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication import former_data
 from clussvc.resources.types.mariadb.server.gtid import History

@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.pacemaker.formats import to_cib
-from cluster_cli.session import CommandFailed
 from tests.cli.importers.support import SAMPLES, meaning
 
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("crm", "pcs", "cibadmin"))), reason="needs crmsh and pcs")

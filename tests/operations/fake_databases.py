@@ -9,7 +9,7 @@ import json
 from dataclasses import dataclass, field, replace
 
 from clussvc.model.states import ResourceState
-from clussvc.replication.operations.replica_set import set_private
+from clussvc.plugin.replica_admin.operations.replica_set import set_private
 from clussvc.resources.types.postgresql import requests as postgresql_requests
 from clussvc.resources.types.postgresql.commands.creation import creation_changes
 from tests.operations.harness import Scenario, cancel, lose_coordinator, prepared_access

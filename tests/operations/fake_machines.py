@@ -1,7 +1,7 @@
 """The machines of a fake cluster, as the node query ``patch`` shows them. No program is ever run."""
 
-from clussvc.global_update.updates import NodeDown, NodeUp
-from clussvc.patching.values.runs import PATCH_TOPIC
+from clussvc.model.patching.runs import PATCH_TOPIC
+from clussvc.state.updates import NodeDown, NodeUp
 
 _SUCCEEDED = {"state": "succeeded", "began": True, "output": "", "unit": "unit", "log": "log", "is_member": True}
 _RESULTS = {

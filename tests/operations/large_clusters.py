@@ -4,10 +4,11 @@ import random
 import string
 from dataclasses import replace
 
-from clussvc import api, codec
+from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import Proposal
 from clussvc.model.view import PeerView
+from clussvc.state.updates import Proposal
+from clussvc.system import codec
 from tests.cli.fake_access import FakeAccess
 from tests.operations.fake_machines import FakeMachines
 from tests.operations.harness import World

@@ -5,13 +5,13 @@ import json
 import pytest
 
 from clussvc import api
+from clussvc.api.engine.cluster import Failed
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.roles import Role
-from clussvc.global_update.updates import RequestFailover, RestartResources, SetResourceWarning
 from clussvc.groups.planning.planner import plan
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY
 from clussvc.model.resources.deployments import REVISIONS_KEPT, Revision, trimmed
-from clussvc.operations.cluster import Failed
+from clussvc.state.updates import RequestFailover, RestartResources, SetResourceWarning
 from tests.operations.harness import World
 from tests.operations.scenarios.deployment import FARM, Deployed, Releases, program, web
 from tests.operations.scenarios.rolling_restart import Replicas, StayingPrimary

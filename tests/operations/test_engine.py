@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc import api, codec
+from clussvc import api
 from clussvc.admin.client import connect
 from clussvc.admin.document import document_of
 from clussvc.admin.handlers.operation import start_method
@@ -18,13 +18,14 @@ from clussvc.admin.operations import client as operations
 from clussvc.admin.operations.in_client import ClientDriver
 from clussvc.admin.roles import Role
 from clussvc.admin.server import AdminServer
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.kind import Kind, Plan, Step
 from clussvc.api.requests import DECLARED, StartType
-from clussvc.configdb import rows
+from clussvc.consensus.database import rows
 from clussvc.model.operations import FINISHED_KEPT
 from clussvc.model.security.risks import ALL
-from clussvc.operations.cluster import Failed
-from clussvc.operations.kind import Kind, Plan, Step
-from clussvc.setup.recovery import _quiesced
+from clussvc.service.backups.recovery import _quiesced
+from clussvc.system import codec
 from tests.cli.declared_results import validate
 from tests.operations.harness import World, cancel, run_command
 from tests.operations.scenarios.configuration import Apply

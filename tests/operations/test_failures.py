@@ -6,9 +6,9 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.many import _batch_refusal
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.kinds import adoption as adoption_kind
 from clussvc.api.support.arguments import assigned
-from clussvc.operations.cluster import Failed
-from clussvc.operations.kinds import adoption as adoption_kind
 from clussvc.resources.types.shares.operations.membership import _check_changes
 from clussvc.resources.types.shares.operations.properties import uses_keytab_of
 from clussvc.service.queries import held_passwords

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.api.engine.jobs import job_id_of, only_reads, run_job
+from clussvc.api.engine.run import Run
 from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
 from clussvc.model.security.redaction import Redactor
-from clussvc.operations.jobs import job_id_of, only_reads, run_job
-from clussvc.operations.run import Run
 
 FAILURE = Failure(code="broken", status=1, message="")
 

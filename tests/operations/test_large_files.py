@@ -6,11 +6,11 @@ import random
 
 import pytest
 
-from clussvc import codec
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import Proposal, SetResourceProperties
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.config_files import changed_lines, files_in
+from clussvc.state.updates import Proposal, SetResourceProperties
+from clussvc.system import codec
 from tests.operations.harness import run_command
 from tests.operations.scenarios.deployment import Releases, web
 

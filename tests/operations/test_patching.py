@@ -9,10 +9,10 @@ import pytest
 from clussvc import api
 from clussvc.admin.roles import Role
 from clussvc.admin.server import AdminServer
+from clussvc.api.engine.cluster import Failed
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import SetSyncSet
-from clussvc.operations.cluster import Failed
-from clussvc.patching.node.scheduler import PatchScheduler
+from clussvc.rollouts.patching.node.scheduler import PatchScheduler
+from clussvc.state.updates import SetSyncSet
 from tests.cli.declared_results import validate
 from tests.operations.fake_machines import FakeMachines
 from tests.operations.harness import World, prepared_access, run_command
@@ -425,7 +425,7 @@ def test_no_node_is_begun_after_the_window(world, monkeypatch):
 
     def close_window(node, action):
         if action == "update":
-            monkeypatch.setattr("clussvc.patching.handler.wall_ms", lambda: window["end_ms"])
+            monkeypatch.setattr("clussvc.rollouts.patching.handler.wall_ms", lambda: window["end_ms"])
 
     world.machines.on_start = close_window
     assert world.finish(1)["error"]["code"] == "window-ended"

@@ -8,16 +8,16 @@ from dataclasses import replace
 import pytest
 
 from clussvc import api
-from clussvc.global_update.updates import Batch, MoveGroup, ReportStates, ResourceFailure
+from clussvc.api.engine.run import RESULT_BYTES_MAX, STATE_BYTES_MAX
 from clussvc.model.ids import NODES_MAX
+from clussvc.model.patching.stored_report import NOTES_LOST, NodeRow, StoredReport, fit_report, read_report
 from clussvc.model.settings import GROUPS_MAX
-from clussvc.operations.run import RESULT_BYTES_MAX, STATE_BYTES_MAX
-from clussvc.patching.operations import stored_state
-from clussvc.patching.operations.failed_groups import REMEMBERED_MAX
-from clussvc.patching.operations.moved_groups import MovedGroups
-from clussvc.patching.operations.state import PatchState, Trial, Turn, obstacle_key
-from clussvc.patching.operations.steps import OF_EACH_NODE
-from clussvc.patching.values.stored_report import NOTES_LOST, NodeRow, StoredReport, fit_report, read_report
+from clussvc.rollouts.patching.operations import stored_state
+from clussvc.rollouts.patching.operations.failed_groups import REMEMBERED_MAX
+from clussvc.rollouts.patching.operations.moved_groups import MovedGroups
+from clussvc.rollouts.patching.operations.state import PatchState, Trial, Turn, obstacle_key
+from clussvc.rollouts.patching.operations.steps import OF_EACH_NODE
+from clussvc.state.updates import Batch, MoveGroup, ReportStates, ResourceFailure
 from tests.operations.large_clusters import WIDE_LETTERS, LargeCluster
 
 FULL_SIZE = pytest.mark.suite("scale")
@@ -82,7 +82,7 @@ def test_the_final_check_ignores_a_broken_group_that_has_not_moved():
 
 
 def test_a_node_that_the_plan_had_no_time_for_is_named_and_checked_in_its_turn(monkeypatch):
-    monkeypatch.setattr("clussvc.patching.handler.SIMULATION_S", 0)
+    monkeypatch.setattr("clussvc.rollouts.patching.handler.SIMULATION_S", 0)
     world = LargeCluster(groups=1)
 
     def lose_patched_node(driver, is_before):
@@ -126,7 +126,7 @@ def test_all_groups_that_fail_their_trial_move_back(groups):
 
 
 def test_colocated_groups_stay_in_one_batch(monkeypatch):
-    monkeypatch.setattr("clussvc.patching.rules.batches.MOVES_PER_BATCH", 1)
+    monkeypatch.setattr("clussvc.groups.patching.batches.MOVES_PER_BATCH", 1)
     world = LargeCluster(groups=3, name_length=5)
     first, _, last = world.access.config().groups.values()
     world.send(api.group.add_dependency(last.name, first.name, True))

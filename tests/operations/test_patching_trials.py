@@ -3,9 +3,9 @@
 import pytest
 
 from clussvc import api
+from clussvc.api.engine.rolling.instances import Lost
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import ReportStates, ResourceFailure
-from clussvc.operations.rolling.instances import Lost
+from clussvc.state.updates import ReportStates, ResourceFailure
 from tests.operations.scenarios.patching import create_application
 from tests.operations.test_patching import SHORT, Patching, moves, outcomes
 
@@ -144,7 +144,7 @@ def test_a_watch_does_not_start_over_for_ever(world, monkeypatch):
     def lose(*_):
         raise Lost
 
-    monkeypatch.setattr("clussvc.patching.operations.trials.await_healthy", lose)
+    monkeypatch.setattr("clussvc.rollouts.patching.operations.trials.await_healthy", lose)
 
     assert "APP stopped or moved 5 times" in world.patch(["NODE1"])["error"]
 

@@ -7,10 +7,10 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.result import with_resources
+from clussvc.api.engine.cluster import Failed, Interrupted
 from clussvc.model.resources.replicas import WalHistory, WalPosition
-from clussvc.operations.cluster import Failed, Interrupted
 from clussvc.resources.types.postgresql import requests as postgresql_requests
+from clussvc.state.result import with_resources
 from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, create_with_reader, new_groups
 from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade

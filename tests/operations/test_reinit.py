@@ -6,10 +6,10 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
+from clussvc.api.engine.cluster import Failed
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.model.states import ResourceState
-from clussvc.operations.cluster import Failed
-from clussvc.replication.operations import rebuild
+from clussvc.plugin.replica_admin.operations import rebuild
 from clussvc.resources.types.postgresql import requests as postgresql_requests
 from tests.operations.fake_databases import DatabaseScenario
 from tests.operations.harness import cancel, run_command

@@ -4,13 +4,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.api.engine.cluster import Failed
 from clussvc.diagnostics.status.report import group_report
 from clussvc.model.operations import running
-from clussvc.operations.cluster import Failed
-from clussvc.replication.commands import restore_tests as commands
-from clussvc.replication.restore_tests.scheduler import RestoreTestScheduler, is_due
-from clussvc.replication.restore_tests.values import RECORD, SCHEDULE, Record, Result
-from cluster_cli.output.restore_tests import describe
+from clussvc.model.resources.data.restore_tests import RECORD, SCHEDULE, Record, Result
+from clussvc.plugin.commands.output.restore_tests import describe
+from clussvc.plugin.replica_admin.commands import restore_tests as commands
+from clussvc.plugin.replica_admin.restore_tests.scheduler import RestoreTestScheduler, is_due
 from tests.cli.test_database_status import assessed, codes, samples
 from tests.operations.scenarios.restore_test import NO_SPACE, PASSED, RestoreTest
 

@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc import api
-from clussvc.global_update.updates import ReportStates, ResourceFailure
+from clussvc.state.updates import ReportStates, ResourceFailure
 from tests.operations.scenarios.rolling_restart import JointFarm, ParallelGroup
 
 

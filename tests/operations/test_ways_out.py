@@ -8,15 +8,15 @@ import pytest
 from clussvc import api
 from clussvc.admin.operations import in_service
 from clussvc.admin.roles import Role
+from clussvc.api.engine.cluster import Failed, Interrupted
+from clussvc.api.engine.stall import STALLED_AFTER_MS, last_progress_ms, stamped
 from clussvc.api.support.arguments import assigned
 from clussvc.diagnostics.rules.operation_problems import stalled_operations
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.global_update.result import with_resources
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import running
 from clussvc.model.states import ResourceState
-from clussvc.operations.cluster import Failed, Interrupted
-from clussvc.operations.stall import STALLED_AFTER_MS, last_progress_ms, stamped
+from clussvc.state.result import with_resources
 from tests.operations.harness import cancel
 from tests.operations.scenarios import deployment, mariadb, service_restart
 from tests.operations.scenarios.rolling_restart import ParallelGroup

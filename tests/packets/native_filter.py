@@ -5,9 +5,17 @@ from __future__ import annotations
 from array import array
 from collections.abc import Mapping, Sequence
 
-from clussvc.native import NlbFlows
-from clussvc.nlb.filter.binding import _FRAGMENTS_TABLE, _REASONS, _VERDICTS, _decision, _flow, _occupied, build
 from clussvc.nlb.packets.filter_table import FilterTable, Flow, FrameDecision, FrameVerdict, Reason
+from clussvc.system.native import NlbFlows
+from clussvc.system.packet_filter.binding import (
+    _FRAGMENTS_TABLE,
+    _REASONS,
+    _VERDICTS,
+    _decision,
+    _flow,
+    _occupied,
+    build,
+)
 
 
 class NativeFilter:

@@ -18,8 +18,8 @@ from typing import Any
 import pytest
 import yaml
 
-from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.packets.filter_table import FilterTable, FrameVerdict, Reason, RuleBuckets
+from clussvc.system.packet_filter.binding import XdpFilter
 from tests.packets.described import answer_of, frame_of
 from tests.packets.native_filter import NativeFilter
 from tests.packets.reference_filter import Flows, decide

@@ -11,8 +11,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.packets.filter_table import FlowTimes, FrameDecision, FrameVerdict, Reason
+from clussvc.system.packet_filter.binding import XdpFilter
 from tests.packets.native_filter import NativeFilter
 from tests.packets.random_frames import Frames, random_table
 from tests.packets.reference_filter import Flows, decide, siphash13

@@ -12,13 +12,13 @@ from pathlib import Path
 from click.testing import CliRunner
 
 from clussvc.admin.handlers.registry import HANDLERS
+from clussvc.admin.packages import discovery, guard
 from clussvc.api.requests import DECLARED, plain
-from clussvc.packages import discovery, guard
-from clussvc.resources.sdk.figures import local_metrics
-from clussvc.resources.type_info import declaration_of
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.commands import actions, cards, declaration
+from clussvc.plugin.metrics import local_metrics
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.plugin.types.type_info import declaration_of
 from clussvc.service.queries.jobs import answer_job
-from cluster_cli.commands import actions, cards, declaration
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 

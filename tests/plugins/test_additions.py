@@ -15,17 +15,16 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from clussvc import api
 from clussvc.admin.handlers.registry import HANDLERS
+from clussvc.admin.metrics.server import _MetricsSource
 from clussvc.admin.operations.in_service import HandlerConnection
+from clussvc.admin.packages import discovery, guard
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
+from clussvc.api.engine.cluster import Cluster, Failed
+from clussvc.api.engine.jobs import run_job
 from clussvc.api.requests import Query
-from clussvc.metrics.server import _MetricsSource
 from clussvc.model.errors import ClusterError
-from clussvc.operations.cluster import Cluster, Failed
-from clussvc.operations.jobs import run_job
-from clussvc.packages import discovery, guard
-from clussvc.plugin.metrics import counter, gauge, publish_metrics
-from clussvc.resources.sdk.figures import local_metrics
+from clussvc.plugin.metrics import counter, gauge, local_metrics, publish_metrics
 from clussvc.service.resource_types.package_check import package_problems
 from cluster_cli import completion
 from cluster_cli.console.session import PageSession

@@ -8,8 +8,8 @@ import sys
 
 import pytest
 
-from clussvc.packages import discovery
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.admin.packages import discovery
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 
 SOURCE = """
 from clussvc.plugin.types import ResourceType, ResourceTypeInfo

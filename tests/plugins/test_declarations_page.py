@@ -14,7 +14,7 @@ from clussvc.model.monitor_messages import OpenResource
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.states import ResourceState
 from clussvc.plugin.types import Capability, PropertyInfo
-from clussvc.resources.type_info import declaration_of
+from clussvc.plugin.types.type_info import declaration_of
 from tests.adapters.monitor.test_resource_api import informed
 from tests.adapters.resources.conftest import Driver, spec
 from tests.cli.configuration.linux_style import linux_style

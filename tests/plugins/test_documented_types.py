@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.plugin.commands import templates
 from clussvc.plugin.replication import RebuildableType
-from clussvc.resources.types.catalogue import _checked
-from cluster_cli import templates
+from clussvc.plugin.sdk.catalogue import _checked
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGES = sorted(DOCS.glob("plugins/*.md"))
@@ -33,7 +33,7 @@ def test_the_example_of_the_template_format_works(tmp_path, monkeypatch):
     (tmp_path / "motd.toml").write_text(re.search(r"```toml\n(.*?)```", page, re.S)[1])
     monkeypatch.setattr(templates, "ADDED", tmp_path)
 
-    changes = templates.find("motd").resources_for("WWW", {"address": "192.0.2.50/24"})
+    changes = templates.find_template("motd").resources_for("WWW", {"address": "192.0.2.50/24"})
 
     assert ["create", "create", "add_dependency"] == [change.method for change in changes]
 

@@ -2,7 +2,7 @@
 
 import importlib.metadata
 
-from clussvc.packages import discovery
+from clussvc.admin.packages import discovery
 
 ENTRY_POINTS = """\
 [console_scripts]

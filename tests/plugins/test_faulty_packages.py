@@ -13,22 +13,22 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.codec import encode_config
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.validate.host.needs import node_needs
-from clussvc.global_update.instances import possible_nodes
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import CreateGroup, CreateResource, RegisterType, ReportMissingTypes
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.hooks.calls import HookCall
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.service.resource_types import problem_cache, registration
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.problem_cache import ProblemCache
 from clussvc.service.resource_types.registration import TypeRegistrar
+from clussvc.state.hooks.calls import HookCall
+from clussvc.state.instances import possible_nodes
+from clussvc.state.result import with_resources
+from clussvc.state.updates import CreateGroup, CreateResource, RegisterType, ReportMissingTypes
+from clussvc.system.codec import encode_config
 from tests.adapters.quorum.type_site import install
 from tests.cli.fake_access import FakeAccess
 from tests.unit.global_update.apply.test_resource_types import BUILT_IN
@@ -39,8 +39,8 @@ PAGE = Path(__file__).parents[2] / "docs/plugins/checks.md"
 CACHE = re.search(r'title="cache_type.py"\n(.*?)^```', PAGE.read_text(encoding="utf-8"), re.M | re.S)[1]
 PLAIN = """
 import os, sys, time
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.types.type_info import ResourceTypeInfo
+from clussvc.plugin.types.base import ResourceType
 
 class Type(ResourceType):
     info = ResourceTypeInfo(name={name!r}, description="", {fields})
@@ -283,9 +283,9 @@ def test_apply_imports_no_type():
     world = world_with(declared("Late"))
     program = """
 import sys
-from clussvc.codec import decode_config
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
+from clussvc.system.codec import decode_config
+from clussvc.state import updates
+from clussvc.state.apply.entry import apply
 
 config = decode_config(sys.stdin.buffer.read())
 for number, known in enumerate(config.types.values()):

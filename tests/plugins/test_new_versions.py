@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.global_update.checks import eligibility
-from clussvc.global_update.instances import possible_nodes
-from clussvc.global_update.updates import RegisterType, SetResourceProperties
 from clussvc.model.resources.resource_type import PropertyInfo, TypeFault
+from clussvc.state.checks import eligibility
+from clussvc.state.instances import possible_nodes
+from clussvc.state.updates import RegisterType, SetResourceProperties
 from tests.plugins.test_faulty_packages import declared, registrar_of, status, world_with
 from tests.unit.global_update.world import N1
 

@@ -40,10 +40,10 @@ pytestmark = pytest.mark.suite("compatibility")
 API_MODULES = (
     "clussvc.admin.client",
     "clussvc.model.errors",
-    "clussvc.resources.type_info",
-    "clussvc.resources.types.base",
-    "clussvc.resources.types.needs",
-    "clussvc.resources.types.quorum",
+    "clussvc.plugin.types.type_info",
+    "clussvc.plugin.types.base",
+    "clussvc.plugin.types.needs",
+    "clussvc.plugin.types.quorum",
 )
 """The documented classes and functions of these modules are public, with all their methods and arguments."""
 

@@ -12,16 +12,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc import codec
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.apply.resource_types import with_types
-from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.recent_requests import without_prose
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.resources.resource_type import for_level
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state import updates
+from clussvc.state.apply.entry import apply
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.format_versions import allowed_at_level
+from clussvc.state.recent_requests import without_prose
+from clussvc.system import codec
 from tests.releases.released import PREVIOUS, released
 from tests.unit.global_update.apply import test_invariants as laws
 
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.suite("compatibility")
 OLD_NODE = """
 import sys
 from clussvc import codec
-from clussvc.global_update.apply.entry import apply
+from clussvc.state.apply.entry import apply
 for line in sys.stdin:
     config, proposal = map(bytes.fromhex, line.split())
     applied = apply(codec.decode_config(config), codec.decode_proposal(proposal))
@@ -40,7 +40,7 @@ for line in sys.stdin:
 OLD_TYPES = """
 import json
 from clussvc import codec
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 print(json.dumps(codec.to_plain(codec.without_unused_traits(built_in_declarations()))))
 """
 

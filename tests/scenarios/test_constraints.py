@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from clussvc.constraints.dependencies import is_wanted
-from clussvc.global_update import updates
-from clussvc.global_update.result import with_groups
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.states import ResourceState, StartWait
+from clussvc.state import updates
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.result import with_groups
 from tests.scenarios import test_planner as base
 
 DIRECTORY = Path(__file__).parent / "constraints"

@@ -30,10 +30,19 @@ from typing import Any
 import pytest
 import yaml
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.instances import with_instances
-from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import (
+from clussvc.groups.planning.planner import Plan, plan
+from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
+from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.outages.interruptions import Interruption, InterruptionKind
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.view import NodeUptime
+from clussvc.state.apply.entry import apply
+from clussvc.state.instances import with_instances
+from clussvc.state.nodes.connectivity import reported_interface
+from clussvc.state.result import with_groups, with_resources
+from clussvc.state.updates import (
     AssignGroup,
     ClearInterruptions,
     CreateGroup,
@@ -59,15 +68,6 @@ from clussvc.global_update.updates import (
     StopNode,
     Update,
 )
-from clussvc.groups.planning.planner import Plan, plan
-from clussvc.membership.connectivity import reported_interface
-from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
-from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.outages.interruptions import Interruption, InterruptionKind
-from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.states import MoveCause, ResourceState
-from clussvc.model.view import NodeUptime
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 DIRECTORY = Path(__file__).parent / "planner"

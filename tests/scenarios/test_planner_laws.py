@@ -10,7 +10,6 @@ from collections import defaultdict
 import pytest
 
 from clussvc.admin.checks.constraints import move_refusal
-from clussvc.global_update import updates
 from clussvc.groups import progress
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.indirect_stops import indirect_stops
@@ -19,6 +18,7 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting import what_if
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state import updates
 from tests.scenarios import constraint_rules as rules
 from tests.scenarios.test_constraints import World
 

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from clussvc.constraints.dependencies import is_wanted
 from clussvc.model.states import ResourceState
+from clussvc.state.constraints.dependencies import is_wanted
 from tests.scenarios import constraint_rules as rules
 from tests.scenarios.test_constraints import World
 

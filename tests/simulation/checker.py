@@ -33,14 +33,14 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Protocol
 
-from clussvc.global_update.updates import Batch, NodeDown, NodeUp, Proposal, Update
-from clussvc.membership.fencing import FenceOrder
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
-from clussvc.quorum.majority import is_majority
+from clussvc.quorum.membership.fencing import FenceOrder
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.state.nodes.majority import is_majority
+from clussvc.state.updates import Batch, NodeDown, NodeUp, Proposal, Update
 
 RECEPTIONS_KEPT = 200
 """The number of heartbeat receptions remembered for each pair of nodes."""

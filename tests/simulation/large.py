@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from unittest.mock import patch
 
 from clussvc.core.events import Event, Tick
-from clussvc.global_update.apply import members
-from clussvc.global_update.updates import SetVoter, Update
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
+from clussvc.state.apply import members
+from clussvc.state.updates import SetVoter, Update
 from tests.simulation.components.machine import Machine
 from tests.simulation.world import World
 

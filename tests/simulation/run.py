@@ -18,11 +18,11 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import pairwise
 
-from clussvc.global_update.updates import SetClusterProperties, SetGroupProperties
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timing, auto_timing
 from clussvc.model.states import ResourceState
+from clussvc.state.updates import SetClusterProperties, SetGroupProperties
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.replicas import MODES, SimDatabase

@@ -22,7 +22,6 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.outages.node import POWER_LOSS, OpenOutage
@@ -30,6 +29,7 @@ from clussvc.model.problems import Health
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.service.workers.sign_of_life import UNCERTAINTY_MS
+from clussvc.state.updates import Proposal
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.scheduler import WALL_START_MS

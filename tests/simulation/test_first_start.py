@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import MoveGroup, OnlineResource
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.updates import MoveGroup, OnlineResource
 from tests.simulation.test_invariants import sql
 from tests.simulation.world import World, new_resource
 

@@ -6,10 +6,10 @@ from functools import partial
 
 import pytest
 
-from clussvc import codec
-from clussvc.global_update.updates import SetClusterProperties
 from clussvc.groups.owner.restart_state import RestartState
 from clussvc.model.settings import WAN
+from clussvc.state.updates import SetClusterProperties
+from clussvc.system import codec
 from tests.simulation.checker import Violation
 from tests.simulation.test_node_health import move, online
 from tests.simulation.world import World

@@ -8,7 +8,11 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.ids import GroupId, NetworkId, NodeId, ResourceId
+from clussvc.model.settings import WAN
+from clussvc.model.states import MoveCause, NodePhase, NodeState, ResourceState
+from clussvc.state.nodes.connectivity import interface_states
+from clussvc.state.updates import (
     ConfirmNodeDown,
     CreateResource,
     DeleteResource,
@@ -26,10 +30,6 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
     StopNode,
 )
-from clussvc.membership.connectivity import interface_states
-from clussvc.model.ids import GroupId, NetworkId, NodeId, ResourceId
-from clussvc.model.settings import WAN
-from clussvc.model.states import MoveCause, NodePhase, NodeState, ResourceState
 from tests.simulation.components.administrator import create_fence_device, require_fencing
 from tests.simulation.world import FenceAgent, World, new_resource
 

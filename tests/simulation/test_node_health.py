@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.global_update.updates import MoveGroup, SetGroupProperties, SetPreferredOwners
 from clussvc.model.ids import GroupId
 from clussvc.model.states import MoveCause
+from clussvc.state.updates import MoveGroup, SetGroupProperties, SetPreferredOwners
 from tests.simulation.components.administrator import Administrator, create_fence_device, require_fencing
 from tests.simulation.components.health import ADMISSION_SLACK_MS
 from tests.simulation.world import World

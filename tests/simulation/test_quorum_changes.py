@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import CreateGroup, SetQuorum
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.state.updates import CreateGroup, SetQuorum
 from tests.simulation.faults.quorum_changes import (
     LEASES,
     LOCAL,

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.global_update.updates import CreateGroup, EvictNode
 from clussvc.model.ids import GroupId
 from clussvc.model.settings import LAN
+from clussvc.state.updates import CreateGroup, EvictNode
 from tests.simulation.components.quorum_disk import SharedDisk
 from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World

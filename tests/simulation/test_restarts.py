@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import Batch, OfflineGroup, RestartResources, SetClusterProperties, StopNode
 from clussvc.model.states import ResourceState
+from clussvc.state.updates import Batch, OfflineGroup, RestartResources, SetClusterProperties, StopNode
 from tests.simulation.test_invariants import sql
 from tests.simulation.world import World
 

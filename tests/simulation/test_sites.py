@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.updates import SetNodeProperties, SetVoter
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import WAN
+from clussvc.state.updates import SetNodeProperties, SetVoter
 from tests.simulation.groups.sites import Layout, await_votes
 from tests.simulation.run import SITES, draw_scenario, draw_site_scenario, run_scenario
 from tests.simulation.world import World

@@ -5,10 +5,13 @@ import re
 import pytest
 
 from clussvc.diagnostics.explain.placement import explain_group
-from clussvc.global_update.apply import suspension
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import (
+from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, OverlapTracker
+from clussvc.model.monitor_messages import ResourceReported
+from clussvc.model.states import ResourceState
+from clussvc.state.apply import suspension
+from clussvc.state.apply.entry import apply
+from clussvc.state.result import Accepted
+from clussvc.state.updates import (
     MoveResource,
     OfflineGroup,
     OnlineGroup,
@@ -18,9 +21,6 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetResourceProperties,
 )
-from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, OverlapTracker
-from clussvc.model.monitor_messages import ResourceReported
-from clussvc.model.states import ResourceState
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.mutations.base import broken_by

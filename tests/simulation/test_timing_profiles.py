@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from clussvc.core.events import ProcessesCounted, WitnessChecked
-from clussvc.global_update.updates import ReportStall, SetClusterProperties
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import PROFILES
+from clussvc.state.updates import ReportStall, SetClusterProperties
 from tests.simulation.world import World
 
 FASTER = SetClusterProperties(common={"TimingProfile": "fast"}, quicker=True)

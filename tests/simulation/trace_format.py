@@ -20,8 +20,8 @@ from clussvc.core.events import (
     MonitorReported,
     ProposalFailed,
 )
-from clussvc.global_update.updates import Batch, Proposal
 from clussvc.model.monitor_messages import LeaseExtended, OpenResource
+from clussvc.state.updates import Batch, Proposal
 
 LINE_MAX = 400
 

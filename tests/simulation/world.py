@@ -66,7 +66,23 @@ from clussvc.core.events import (
     UnfenceFinished,
 )
 from clussvc.core.node import NodeCore
-from clussvc.global_update.updates import (
+from clussvc.groups.owner.restart_state import RestartState
+from clussvc.model.config import Config
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.model.monitor_messages import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
+from clussvc.model.quorum import Quorum
+from clussvc.model.reports import Report
+from clussvc.model.settings import LAN, Timing
+from clussvc.model.states import NodePhase, ResourceState
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.quorum.membership.fencing import FenceOrder
+from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats
+from clussvc.quorum.membership.peer_progress import PeerProgress
+from clussvc.quorum.witness import QueryWitness
+from clussvc.state.nodes.connectivity import LinkStatus
+from clussvc.state.updates import (
     AddDependency,
     AddJoinToken,
     AdmitNode,
@@ -78,22 +94,6 @@ from clussvc.global_update.updates import (
     SetWitness,
     Update,
 )
-from clussvc.groups.owner.restart_state import RestartState
-from clussvc.membership.connectivity import LinkStatus
-from clussvc.membership.fencing import FenceOrder
-from clussvc.membership.heartbeat_sender import SendHeartbeats
-from clussvc.membership.peer_progress import PeerProgress
-from clussvc.model.config import Config
-from clussvc.model.errors import ClusterError
-from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
-from clussvc.model.monitor_messages import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
-from clussvc.model.quorum import Quorum
-from clussvc.model.reports import Report
-from clussvc.model.settings import LAN, Timing
-from clussvc.model.states import NodePhase, ResourceState
-from clussvc.quorum.witness import QueryWitness
-from clussvc.resources.types.catalogue import built_in_declarations
 from tests.simulation.checker import InvariantChecker
 from tests.simulation.components.ageing import Ageing
 from tests.simulation.components.health import HealthWatchers

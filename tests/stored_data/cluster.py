@@ -17,10 +17,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from clussvc.codec import decode_config
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.config import Config
 from clussvc.model.records import HistoryEntry
+from clussvc.system.codec import decode_config
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import WaitTimeout, eventually
 from tests.stored_data.cases import Case

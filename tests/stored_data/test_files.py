@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.configdb.store import SqliteConfigStore
-from clussvc.setup.backup import read_backup
+from clussvc.consensus.database.store import SqliteConfigStore
+from clussvc.service.backups.backup import read_backup
 from tests.stored_data import cases
 from tests.stored_data.cases import all_cases, case_named
 from tests.stored_data.comparison import config_differences, missing_events

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.finished_command import FinishedCommand
 
 NO_CONNECTION = "Failed to get properties: Transport endpoint is not connected"
 PREFIX_WORDS = 5
@@ -195,7 +195,7 @@ class FakeSystemd:
         return 0, ""
 
     def find_group(self, name: str) -> FakeControlGroup:
-        """Replacement for :func:`clussvc.linux.process.cgroups.find_group`."""
+        """Replacement for :func:`clussvc.system.process.cgroups.find_group`."""
         return FakeControlGroup(self, name.rpartition("/")[2])
 
     def die(self, name: str, result: str = "signal") -> None:

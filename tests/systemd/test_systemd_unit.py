@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Finished
+from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING, Finished
 from clussvc.resources.types.service import package_manager, systemctl, systemd_unit, unit_guard, unit_processes
 from clussvc.resources.types.service.generic_service import GenericService
 from clussvc.resources.types.service.systemctl import unit_name

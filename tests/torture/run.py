@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
-from clussvc.linux.process.procfs import cgroup_of, describe_process, describe_state
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import PROFILES
+from clussvc.system.process.procfs import cgroup_of, describe_process, describe_state
 from cluster_cli.lab.cluster import STEP_TIMEOUT_S, CommandFailed
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.lab.cluster import Cluster

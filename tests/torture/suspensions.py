@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.cgroups import ControlGroup, group_of_process
+from clussvc.system.process.cgroups import ControlGroup, group_of_process
 from cluster_cli.lab.lab import Lab, Node
 
 SCAN_INTERVAL_S: Final = 1.0

@@ -13,17 +13,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc import codec
-from clussvc.global_update import updates
-from clussvc.global_update.updates import (
-    Batch,
-    CreateGroup,
-    DeleteGroup,
-    ExpectValue,
-    Proposal,
-    SetGroupProperties,
-    Update,
-)
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId
@@ -37,6 +26,17 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.records import Author, HistoryEntry, Record
 from clussvc.model.tags import tagged
+from clussvc.state import updates
+from clussvc.state.updates import (
+    Batch,
+    CreateGroup,
+    DeleteGroup,
+    ExpectValue,
+    Proposal,
+    SetGroupProperties,
+    Update,
+)
+from clussvc.system import codec
 from tests.adapters.configdb.values import configs
 
 st.register_type_strategy(int, st.integers(-(2**63) + 1, 2**63 - 1))

@@ -6,7 +6,7 @@ import io
 
 import pytest
 
-from clussvc.framing import FrameSplitter, FrameTooLongError, frame, read_frame
+from clussvc.system.framing import FrameSplitter, FrameTooLongError, frame, read_frame
 
 BODIES = [b"first", b"", b"x" * 16]
 STREAM = b"".join(map(frame, BODIES))

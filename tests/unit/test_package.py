@@ -54,7 +54,7 @@ def test_wheel_contains_scripts_unit_and_manual(wheel):
 def test_programs_run_without_the_clone(wheel, tmp_path):
     zipfile.ZipFile(wheel).extractall(tmp_path)
     program = (
-        f"import clussvc.native, cluster_cli;"
+        f"import clussvc.system.native, cluster_cli;"
         f" assert cluster_cli.__file__.startswith({str(tmp_path)!r}), cluster_cli.__file__;"
         " from clussvc.service.main import main; main(['demo', '--help'])"
     )

@@ -14,8 +14,8 @@ from pathlib import Path
 from benchmarks.peers.placement.comparison import compare
 from benchmarks.peers.placement.scheduler import NoAnswer
 from clussvc.model.user_input.text import read_text
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.pacemaker import translate
-from cluster_cli.session import CommandFailed
 
 CONFIGURATIONS = Path(__file__).parent / "configurations"
 

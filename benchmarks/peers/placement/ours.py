@@ -9,13 +9,10 @@ from types import SimpleNamespace
 from typing import Final, cast
 
 from benchmarks.peers.placement.situation import PROMOTED, Placement
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
 from clussvc.api.requests import Change
-from clussvc.constraints.availability import stopping_dependents
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.instances import replicas_of
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import ClusterId, NodeId, RequestId
@@ -24,9 +21,12 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import ResourceState
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.calls import Answer, HookCall
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state import updates
+from clussvc.state.apply.entry import apply
+from clussvc.state.constraints.availability import stopping_dependents
+from clussvc.state.hooks.calls import Answer, HookCall
+from clussvc.state.instances import replicas_of
 
 ROUNDS_MAX: Final = 500
 

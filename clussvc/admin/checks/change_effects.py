@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from clussvc.global_update.instances import resource_instances, with_replica_groups
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import changed_keys
 from clussvc.model.reports import Report, bad_argument
@@ -14,10 +14,10 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL, RELOADED_ON_REQUEST
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.problems import HOOK_FAILED, UNFINISHED, type_problems
-from clussvc.resource_manager.hooks.views import restart_advice
-from clussvc.resource_manager.known_types import find_type, type_of
+from clussvc.state.hooks.problems import HOOK_FAILED, UNFINISHED, type_problems
+from clussvc.state.hooks.views import restart_advice
+from clussvc.state.instances import resource_instances, with_replica_groups
+from clussvc.state.resources.known_types import find_type, type_of
 
 
 def needs_restart(config: Config, desired: Resource, remarks: Mapping[Remark, str]) -> bool:

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.many import DryRun
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.instances import possible_owners
-from clussvc.global_update.updates import MoveGroup
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.checkpoints import FORMER_TOPIC, PATHS_TOPIC, checkpoint_id, path_problem
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.instances import possible_owners
+from clussvc.state.resources.checkpoints import FORMER_TOPIC, PATHS_TOPIC, checkpoint_id, path_problem
+from clussvc.state.updates import MoveGroup
 
 
 def path_refusal(

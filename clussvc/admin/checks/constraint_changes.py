@@ -7,18 +7,6 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.api.support.arguments import Assigned
-from clussvc.constraints.capacity import Usage
-from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
-from clussvc.constraints.feasibility import infeasibility, unlimited_uses
-from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.instances import primary_resources_of
-from clussvc.global_update.updates import (
-    SetGroupProperties,
-    SetNodeProperties,
-    SetResourceProperties,
-    Update,
-    flattened,
-)
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
@@ -26,7 +14,19 @@ from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.hooks.problems import UNFINISHED
+from clussvc.state.apply.entry import config_after
+from clussvc.state.constraints.capacity import Usage
+from clussvc.state.constraints.dependencies import KINDS, all_firm_providers, is_wanted
+from clussvc.state.constraints.feasibility import infeasibility, unlimited_uses
+from clussvc.state.hooks.problems import UNFINISHED
+from clussvc.state.instances import primary_resources_of
+from clussvc.state.updates import (
+    SetGroupProperties,
+    SetNodeProperties,
+    SetResourceProperties,
+    Update,
+    flattened,
+)
 
 NOTES_MAX: Final = 10
 _DECIDE_FEASIBILITY: Final = frozenset({"uses", "limits", "firmlocaldependencies", "strictantiaffinity"})

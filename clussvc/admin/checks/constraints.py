@@ -2,11 +2,6 @@
 
 from __future__ import annotations
 
-from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.refusals import replica_out_of_sync
-from clussvc.global_update.updates import Batch, OnlineGroup, Update
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.placement import constraint_obstacle
@@ -16,7 +11,12 @@ from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
-from clussvc.replication.rules.sync_set import keeps_up
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.capacity import needs_permission
+from clussvc.state.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
+from clussvc.state.refusals import replica_out_of_sync
+from clussvc.state.replication.sync_set import keeps_up
+from clussvc.state.updates import Batch, OnlineGroup, Update
 
 
 def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report | None:

@@ -1,8 +1,8 @@
 """Authorization of deploy tokens: callers that may view and deploy certain groups.
 
 The plan and the steps of such a deployment run as an administrator whose ``Caller.deploys`` is set. The object
-Deployment then checks the resulting changes (:mod:`clussvc.deployment.handler.access`): for the plan, and again when
-the operation holds its locks, because the groups may have changed in between.
+Deployment then checks the resulting changes (:mod:`clussvc.rollouts.deployment.handler.access`): for the plan, and
+again when the operation holds its locks, because the groups may have changed in between.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.roles import Caller, Role
 from clussvc.api.requests import Declaration
-from clussvc.global_update.secret_values import texts_to_hide
 from clussvc.model.config import Config, Resource
 from clussvc.model.operations import Operation
 from clussvc.model.reports import Report
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
+from clussvc.state.secret_values import texts_to_hide
 
 REQUESTS: Final = frozenset(
     {"Deployment.apply", "Deployment.set_properties", "Deployment.roll_back", "Resource.logs", "Operation.cancel"}

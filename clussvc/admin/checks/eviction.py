@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clussvc.global_update.updates import EvictNode, Update
 from clussvc.groups.impact.losses import listed
 from clussvc.model.config import Config
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, object_exists
+from clussvc.state.updates import EvictNode, Update
 
 
 def eviction_notes(config: Config, update: Update) -> Iterator[str]:

@@ -10,16 +10,16 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clussvc import api
-from clussvc.global_update import updates
-from clussvc.global_update.apply.operations import lock_refusal
-from clussvc.global_update.updates import DeleteGroup, DeleteResource, SetClusterProperties, Update, flattened
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.operations import Lock, find_holder, running
 from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.known_types import type_of
+from clussvc.state import updates
+from clussvc.state.apply.operations import lock_refusal
+from clussvc.state.resources.known_types import type_of
+from clussvc.state.updates import DeleteGroup, DeleteResource, SetClusterProperties, Update, flattened
 
 _TIMING_PROPERTIES = {"timingprofile", "minimumlease", "maximumlease"}
 _NOT_CONFIGURATION = {"persistentstate", "maintenancemode"}

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.updates import Batch, MoveGroup, Update
 from clussvc.model.config import Config, Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause
+from clussvc.state.updates import Batch, MoveGroup, Update
 
 
 def online_during_maintenance(config: Config, group: Group, online: Update) -> Update:

@@ -8,16 +8,10 @@ from dataclasses import replace
 from functools import cache
 from typing import Final
 
-from clussvc import codec
-from clussvc.constraints.dependencies import instances_or_self, is_wanted
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.object_values import secret_texts
-from clussvc.global_update.updates import flattened
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups import probing
 from clussvc.groups.adoption import Adoption, plan_adoption
 from clussvc.groups.probing import Conflict
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import Message, Suggestion
@@ -26,7 +20,13 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
+from clussvc.state import updates
+from clussvc.state.apply.entry import config_after
+from clussvc.state.constraints.dependencies import instances_or_self, is_wanted
+from clussvc.state.object_values import secret_texts
+from clussvc.state.updates import flattened
+from clussvc.system import codec
+from clussvc.system.syscalls import wall_ms
 
 REQUEST_BYTES_MAX: Final = 1 << 20
 """Larger sets of probes are split over several requests."""

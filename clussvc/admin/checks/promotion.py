@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.updates import Batch, ForcePrimary, MoveGroup, Update
 from clussvc.groups.data_comparison import needs_comparison
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
@@ -18,7 +16,9 @@ from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.win32 import Win32
-from clussvc.replication.rules.exclusions import node_options
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.replication.exclusions import node_options
+from clussvc.state.updates import Batch, ForcePrimary, MoveGroup, Update
 
 
 def force_update(config: Config, primary: Resource, node: NodeId) -> Update:

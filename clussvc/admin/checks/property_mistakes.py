@@ -9,16 +9,16 @@ from collections.abc import Iterator
 from typing import Any
 
 from clussvc.admin.checks.sites import site_refusal
-from clussvc.global_update import updates
-from clussvc.global_update.updates import flattened
 from clussvc.model.config import Config, Resource
 from clussvc.model.hot_values import replace
 from clussvc.model.properties import PROPERTIES, common_changes, kind_of, private_changes
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.user_input.known_settings import PropertyOwner
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resource_manager.mistakes import mistakes_of
+from clussvc.state import updates
+from clussvc.state.resources.known_types import find_type
+from clussvc.state.resources.mistakes import mistakes_of
+from clussvc.state.updates import flattened
 
 
 def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:

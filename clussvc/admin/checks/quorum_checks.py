@@ -6,9 +6,8 @@ import secrets
 from collections.abc import Mapping
 from typing import Any
 
-from clussvc.codec import to_plain
+from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.snapshot import Answers
-from clussvc.membership.timing_advice import ruled_out
 from clussvc.model import reports
 from clussvc.model.messages import Listed, Message, Suggestion
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -16,8 +15,9 @@ from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness
-from clussvc.ports import ClusterAccess
+from clussvc.quorum.membership.timing_advice import ruled_out
 from clussvc.quorum.repair_advice import read_only_refusal
+from clussvc.system.codec import to_plain
 
 Problems = dict[str, str | None]
 """By node name: why it cannot use the disk or witness; empty if it can; None if unknown."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from clussvc.compat.details import is_held
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups.impact.values import Caution
 from clussvc.model.config import Config
 from clussvc.model.resources.failures import naming_node
-from clussvc.ports import ClusterAccess
+from clussvc.model.sentences.details import is_held
 
 
 def without_own_claims(problems: Iterable[str]) -> list[str]:

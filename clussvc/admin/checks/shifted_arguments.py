@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.api.requests import Declaration
-from clussvc.membership.self_fencing import METHODS_OF_SETTING
 from clussvc.model.config import Config
+from clussvc.quorum.membership.self_fencing import METHODS_OF_SETTING
 
 _GENERATED: Final = re.compile(r"[0-9a-f]{16}|[0-9a-f]{8}(-[0-9a-f]{4}){3}", re.IGNORECASE)
 _HOST_NAME: Final = re.compile(r"([a-z0-9-]+\.){2,}[a-z]+\.?", re.IGNORECASE)

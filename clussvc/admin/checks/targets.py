@@ -6,13 +6,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import MoveCause
-from clussvc.ports import ClusterAccess
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.updates import MoveResource, SetGroupProperties, SetResourceProperties, Update, flattened
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.task_runs import running_tasks, tasks_in, with_run_cautions
 from clussvc.groups.reporting.what_if import Changed, project
@@ -12,6 +10,8 @@ from clussvc.model.ids import NodeId
 from clussvc.model.programs.task_runs import NOT_PARALLEL, TASK_RUNNING
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
+from clussvc.state.apply.entry import config_after
+from clussvc.state.updates import MoveResource, SetGroupProperties, SetResourceProperties, Update, flattened
 
 
 def parallel_task_refusal(config: Config, update: Update) -> Report | None:

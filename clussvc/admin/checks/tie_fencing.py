@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from clussvc.compat.reasons import split_tie
+from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.reports import Report, bad_property
+from clussvc.model.sentences.reasons import split_tie
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
 
 
 def power_refusal(access: ClusterAccess, devices: Iterable[FenceDevice]) -> Report | None:

@@ -14,14 +14,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
-from clussvc.global_update.object_values import secret_texts
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import CreateResource, SetResourceProperties, Update, flattened
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
 from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.model.config import Config, Resource
@@ -36,12 +34,14 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
-from clussvc.replication.rules.strictness import creation_notes
-from clussvc.resource_manager.hooks.calls import HookCall, NoAnswer
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.known_types import check_private, find_type, has_capability, type_of
-from clussvc.resource_manager.probe_ports import probe_port_notes
+from clussvc.state.hooks.calls import HookCall, NoAnswer
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.object_values import secret_texts
+from clussvc.state.replication.strictness import creation_notes
+from clussvc.state.resources.known_types import check_private, find_type, has_capability, type_of
+from clussvc.state.resources.probe_ports import probe_port_notes
+from clussvc.state.result import with_resources
+from clussvc.state.updates import CreateResource, SetResourceProperties, Update, flattened
 
 _STATUS_IN_USE: Final = Win32.IPADDR_IN_USE
 """ERROR_CLUSTER_IPADDR_IN_USE."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.quorum_checks import refusal_without_quorum, witness_problems
-from clussvc.global_update.updates import SetWitness, SetWitnessCredential
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -15,7 +15,7 @@ from clussvc.model.reports import Report
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.voting.witness import WITNESS_DOUBTFUL, WITNESS_PATH_LENGTH_MAX, Witness
 from clussvc.model.voting.witness_url import daemon_client_name, is_store_url, parse_store_url
-from clussvc.ports import ClusterAccess
+from clussvc.state.updates import SetWitness, SetWitnessCredential
 
 Consent = Callable[[Risk], None]
 """Raises unless the caller accepts the risk."""

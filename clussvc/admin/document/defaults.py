@@ -11,12 +11,12 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from clussvc.admin.document.layout import CLUSTER, EVERY_NODE, RESOURCES, BadDocument, Plain, checked
-from clussvc.codec import to_plain
-from clussvc.global_update.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import DWORD_MAX, PROPERTIES
 from clussvc.model.security.secrets import SECRET_PROPERTIES
+from clussvc.state.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
+from clussvc.system.codec import to_plain
 
 OMITTED: Final = "omitted values"
 """The key that says what an omitted value means: ``default``, or ``unchanged`` as without the key."""

@@ -19,8 +19,12 @@ from clussvc.admin.document.layout import (
     TYPE,
     Plain,
 )
-from clussvc.codec import to_plain
-from clussvc.global_update.object_values import (
+from clussvc.model.aliases import display_name
+from clussvc.model.config import Config, Resource
+from clussvc.model.properties import find_property, kind_of
+from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType
+from clussvc.model.user_input.config_files import FILES, SECRET_FILES, as_document, items_from_document
+from clussvc.state.object_values import (
     ATTRIBUTE,
     GROUP,
     POSSIBLE_OWNERS,
@@ -29,12 +33,8 @@ from clussvc.global_update.object_values import (
     secrets_of,
     values_of,
 )
-from clussvc.model.aliases import display_name
-from clussvc.model.config import Config, Resource
-from clussvc.model.properties import find_property, kind_of
-from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType
-from clussvc.model.user_input.config_files import FILES, SECRET_FILES, as_document, items_from_document
-from clussvc.resource_manager.known_types import type_of
+from clussvc.state.resources.known_types import type_of
+from clussvc.system.codec import to_plain
 
 
 def document_of(config: Config, *, reveal: bool = False) -> Plain:

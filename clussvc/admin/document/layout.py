@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
-from clussvc.global_update.object_values import (
+from clussvc.model.user_input.spelling import closest_name
+from clussvc.state.constraints.dependencies import REFERENCE_PROPERTIES
+from clussvc.state.object_values import (
     ALTERNATIVES,
     ATTRIBUTE,
     DEPENDENCIES,
@@ -17,7 +18,6 @@ from clussvc.global_update.object_values import (
     PREFERRED_OWNERS,
     PRIVATE,
 )
-from clussvc.model.user_input.spelling import closest_name
 
 Plain = dict[str, Any]
 

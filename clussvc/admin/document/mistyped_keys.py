@@ -5,7 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, TYPE, BadDocument, Plain
-from clussvc.global_update.object_values import (
+from clussvc.model.properties import find_property
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.user_input.spelling import closest_name
+from clussvc.state.object_values import (
     ALTERNATIVES,
     DEPENDENCIES,
     FILES,
@@ -13,9 +16,6 @@ from clussvc.global_update.object_values import (
     POSSIBLE_OWNERS,
     PREFERRED_OWNERS,
 )
-from clussvc.model.properties import find_property
-from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.user_input.spelling import closest_name
 
 _GROUP_KEYS: Final = (PARAMETERS, RESOURCES, PREFERRED_OWNERS)
 _RESOURCE_KEYS: Final = (PARAMETERS, TYPE, DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, FILES, KEYS)

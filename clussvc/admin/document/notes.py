@@ -12,7 +12,7 @@ from clussvc.admin.document.layout import PARAMETERS, Plain, missing_secrets, re
 from clussvc.api.requests import plain
 from clussvc.model.config import Config
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.known_types import type_of
+from clussvc.state.resources.known_types import type_of
 
 
 def document_notes(config: Config, groups: Plain) -> Iterator[str]:

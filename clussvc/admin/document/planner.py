@@ -34,8 +34,19 @@ from clussvc.admin.document.references import References, reference_changes, ref
 from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import AMOUNTS, Assigned, from_document
-from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
-from clussvc.global_update.object_values import (
+from clussvc.model.aliases import display_name, resolve_alias
+from clussvc.model.config import Config, FenceDevice, Group, Node, Resource
+from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
+from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
+from clussvc.model.reports import Report
+from clussvc.model.resources.node_attributes import configured_attributes
+from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
+from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.settings import Timing
+from clussvc.model.user_input.foreign_keys import hint_for
+from clussvc.model.user_input.programs import FILE_LISTS
+from clussvc.state.constraints.dependencies import REFERENCE_PROPERTIES
+from clussvc.state.object_values import (
     ALTERNATIVES,
     DEPENDENCIES,
     FILES,
@@ -48,21 +59,10 @@ from clussvc.global_update.object_values import (
     secrets_of,
     values_of,
 )
-from clussvc.global_update.secret_values import marked_names
-from clussvc.model.aliases import display_name, resolve_alias
-from clussvc.model.config import Config, FenceDevice, Group, Node, Resource
-from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
-from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
-from clussvc.model.reports import Report
-from clussvc.model.resources.node_attributes import configured_attributes
-from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
-from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.settings import Timing
-from clussvc.model.user_input.foreign_keys import hint_for
-from clussvc.model.user_input.programs import FILE_LISTS
-from clussvc.resource_manager.checkpoints import normalize_path
-from clussvc.resource_manager.dependency import dependents_first, disabled_resources
-from clussvc.resource_manager.known_types import find_type, type_of
+from clussvc.state.resources.checkpoints import normalize_path
+from clussvc.state.resources.dependency import dependents_first, disabled_resources
+from clussvc.state.resources.known_types import find_type, type_of
+from clussvc.state.secret_values import marked_names
 
 
 def changes_to(

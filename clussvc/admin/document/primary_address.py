@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.admin.checks.network.primary_address import promoted_by_group
 from clussvc.admin.document.layout import PARAMETERS, Plain, resource_entries
 from clussvc.model.config import Config, Resource
-from clussvc.resource_manager.addresses import parse_address
+from clussvc.state.resources.addresses import parse_address
 
 
 def correct_primary_addresses(config: Config, groups: Plain) -> list[str]:

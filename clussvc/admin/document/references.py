@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
-from clussvc.constraints.dependencies import FOLLOWS, KINDS, REFERENCE_PROPERTIES
 from clussvc.model.config import Group
+from clussvc.state.constraints.dependencies import FOLLOWS, KINDS, REFERENCE_PROPERTIES
 
 References = Mapping[str, Sequence[str]]
 """The groups that one group names, by property."""

@@ -13,8 +13,6 @@ from clussvc.admin.document.defaults import OMITTED
 from clussvc.admin.document.layout import Plain
 from clussvc.admin.values import DESIRED_STATES
 from clussvc.api.support.arguments import AMOUNTS
-from clussvc.codec import to_plain
-from clussvc.global_update import object_values
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
@@ -23,7 +21,9 @@ from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.units import FLAGS
-from clussvc.resource_manager.known_types import find_type, type_names
+from clussvc.state import object_values
+from clussvc.state.resources.known_types import find_type, type_names
+from clussvc.system.codec import to_plain
 
 _SCALARS: Final = ["string", "number", "boolean", "null"]
 """An editor reads ``1.10`` as a number and ``no`` as a boolean, whereas the cluster reads both as text."""

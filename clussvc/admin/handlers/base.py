@@ -38,6 +38,7 @@ import structlog
 
 from clussvc import api
 from clussvc.admin import guard
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
@@ -65,16 +66,9 @@ from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryTy
 from clussvc.api.support.risks import ANY_RISK
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import check_arguments, check_request, is_long_poll
-from clussvc.autonomy.notes import autonomy_notes
-from clussvc.codec import from_plain, to_plain
 from clussvc.diagnostics.validate.switchovers import switchover_notes
-from clussvc.global_update import updates
-from clussvc.global_update.apply.credentials.certificates import is_revoked
-from clussvc.global_update.expectations import IS_STAYING
-from clussvc.global_update.recent_requests import recent_refusal
-from clussvc.global_update.updates import Update
+from clussvc.groups.autonomy.notes import autonomy_notes
 from clussvc.groups.impact.indirect_stops import indirect_stop_notes
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model import reports
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config, Group, Network, Node, Resource
@@ -91,9 +85,15 @@ from clussvc.model.security.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.text import sanitize
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.known_types import find_type, type_names
-from clussvc.resources.types.manifests import Manifest
+from clussvc.resources.manifests import Manifest
+from clussvc.state import updates
+from clussvc.state.apply.credentials.certificates import is_revoked
+from clussvc.state.expectations import IS_STAYING
+from clussvc.state.recent_requests import recent_refusal
+from clussvc.state.resources.known_types import find_type, type_names
+from clussvc.state.updates import Update
+from clussvc.system.codec import from_plain, to_plain
+from clussvc.system.syscalls import wall_ms
 
 log = logging.getLogger(__name__)
 

@@ -32,7 +32,6 @@ from clussvc.admin.views.health import assess, recent_tolerance
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Change, encoded
 from clussvc.api.support.arguments import Assigned
-from clussvc.codec import config_digest
 from clussvc.diagnostics.prediction import expected_outages
 from clussvc.diagnostics.resilience import (
     NO_SITES,
@@ -44,11 +43,6 @@ from clussvc.diagnostics.resilience import (
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.diagnostics.status.overview import overview
 from clussvc.diagnostics.status.tolerance import tolerance
-from clussvc.global_update import updates
-from clussvc.global_update.apply.cluster import set_cluster_properties
-from clussvc.global_update.apply.credentials.certificates import is_revoked
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import Update
 from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
 from clussvc.groups.reporting.what_if import (
     GroupMoved,
@@ -58,9 +52,6 @@ from clussvc.groups.reporting.what_if import (
     NodeReturns,
     ResourceFails,
 )
-from clussvc.linux.syscalls import wall_ms
-from clussvc.membership.fence_levels import order_questions, requirement_warnings
-from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -76,6 +67,15 @@ from clussvc.model.states import NodePhase
 from clussvc.model.user_input.channel_settings import HEADERS, host_of_clear_credentials
 from clussvc.model.view import LiveView
 from clussvc.model.voting.witness import Witness
+from clussvc.quorum.membership.timing_advice import advise, recommended_lease_ms
+from clussvc.state import updates
+from clussvc.state.apply.cluster import set_cluster_properties
+from clussvc.state.apply.credentials.certificates import is_revoked
+from clussvc.state.nodes.fence_levels import order_questions, requirement_warnings
+from clussvc.state.result import Accepted
+from clussvc.state.updates import Update
+from clussvc.system.codec import config_digest
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import (

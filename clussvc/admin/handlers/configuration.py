@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.type_values import initial_properties
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
 from clussvc.admin.document.defaults import with_defaults, without_defaults
@@ -32,16 +33,15 @@ from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.api.support import json_steps
 from clussvc.api.support.arguments import Shown
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
-from clussvc.global_update.audit_trail import value_changes
-from clussvc.global_update.format_versions import allowed_at_level
-from clussvc.global_update.updates import AssignGroup, Batch, ExpectValue, RecordUndo, Update
 from clussvc.groups.impact.values import Deletion, Impact
 from clussvc.model.config import Config
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
+from clussvc.state.audit_trail import value_changes
+from clussvc.state.format_versions import allowed_at_level
+from clussvc.state.updates import AssignGroup, Batch, ExpectValue, RecordUndo, Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Difference, Preview

@@ -16,12 +16,12 @@ from clussvc.admin.views import dto
 from clussvc.admin.visibility.limited import is_limited, unlimited, visible_events
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
 from clussvc.api.requests import encoded
-from clussvc.codec import from_plain
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
-from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.secret_events import redacted
-from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
+from clussvc.state.instances import resource_instances
+from clussvc.state.secret_events import redacted
+from clussvc.state.undo_marks import UNDOS, Undos
+from clussvc.system.codec import from_plain
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Coverage, EventRow, Events, PolledEvents

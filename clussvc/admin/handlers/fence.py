@@ -16,12 +16,6 @@ from clussvc.admin.handlers.support.properties import common_changes_of, common_
 from clussvc.admin.values import private_changes
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
-from clussvc.global_update import updates
-from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
-from clussvc.global_update.result import Accepted, Result
-from clussvc.global_update.secret_values import wholly_secret
-from clussvc.global_update.updates import Update
-from clussvc.membership.fence_levels import order_questions
 from clussvc.model import reports
 from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
@@ -30,6 +24,12 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import common_changes, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import looks_secret
+from clussvc.state import updates
+from clussvc.state.apply.fencing import delete_fence_device, set_fence_device_properties
+from clussvc.state.nodes.fence_levels import order_questions
+from clussvc.state.result import Accepted, Result
+from clussvc.state.secret_values import wholly_secret
+from clussvc.state.updates import Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import FenceAgent, FenceDeviceRow, FenceParameter, FenceTest, PropertyRow

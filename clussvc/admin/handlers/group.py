@@ -26,26 +26,26 @@ from clussvc.admin.views import dto, instances
 from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.requests import encoded
 from clussvc.api.support.arguments import Assigned
-from clussvc.autonomy.observation import online_instances
-from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.observed import is_current, observed
 from clussvc.diagnostics.status.constraint_report import dependency_report, firm_dependent_rows
 from clussvc.diagnostics.status.report import group_report, problem_rows
 from clussvc.diagnostics.status.suspended import suspension_sentence
-from clussvc.global_update import updates
-from clussvc.global_update.updates import Update
+from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps, restart_steps_of
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.data_risks import recorded_losses
+from clussvc.state import updates
+from clussvc.state.constraints.dependencies import KINDS, Kind
+from clussvc.state.resources.data_risks import recorded_losses
+from clussvc.state.updates import Update
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import GroupDependencies, GroupLocation, GroupReport

@@ -22,14 +22,14 @@ from clussvc.admin.handlers.support.properties import private_changes_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.api.support.arguments import assigned
 from clussvc.api.token import DEFAULT_VALID_S
-from clussvc.global_update.instances import check_no_instance
-from clussvc.global_update.updates import CreateApiToken, RevokeApiToken, SetClusterProperties, Update
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.security.api_tokens import PREFIX, SECRET_BYTES, ApiToken, hash_of
 from clussvc.model.security.certificate_expiry import issue_time_ms
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
+from clussvc.state.instances import check_no_instance
+from clussvc.state.updates import CreateApiToken, RevokeApiToken, SetClusterProperties, Update
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.access import HttpApiStatus, HttpEndpoint, Identity, NewToken, TokenStatus

@@ -30,8 +30,6 @@ from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.report import cluster_report, problem_rows
 from clussvc.diagnostics.validate import report
 from clussvc.diagnostics.validate.rows import finding_row
-from clussvc.global_update.undo_marks import UNDOS, Undos
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -44,9 +42,11 @@ from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import Advice, command
 from clussvc.model.tags import tag_of
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.paths.implied import (
     with_implied,
 )
+from clussvc.state.undo_marks import UNDOS, Undos
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import ClusterReport

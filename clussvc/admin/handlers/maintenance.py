@@ -16,8 +16,15 @@ from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
-from clussvc.global_update.recent_requests import recent_refusal
-from clussvc.global_update.updates import (
+from clussvc.groups.replica_users import replica_groups
+from clussvc.model.config import Group
+from clussvc.model.messages import Flag, Message, Suggestion
+from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
+from clussvc.model.reports import Report
+from clussvc.model.win32 import Win32
+from clussvc.quorum.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
+from clussvc.state.recent_requests import recent_refusal
+from clussvc.state.updates import (
     Batch,
     RecordCertificate,
     RevokeCertificate,
@@ -25,14 +32,7 @@ from clussvc.global_update.updates import (
     SetMaintenanceMode,
     Update,
 )
-from clussvc.groups.replica_users import replica_groups
-from clussvc.linux.syscalls import wall_ms
-from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
-from clussvc.model.config import Group
-from clussvc.model.messages import Flag, Message, Suggestion
-from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
-from clussvc.model.reports import Report
-from clussvc.model.win32 import Win32
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.upkeep import (

@@ -11,9 +11,9 @@ from clussvc.admin.handlers.support.properties import common_changes_of, common_
 from clussvc.admin.views import networks
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.global_update import updates
-from clussvc.global_update.updates import Update
 from clussvc.model.config import PING_TARGETS, Network
+from clussvc.state import updates
+from clussvc.state.updates import Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import InterfaceRow, NetworkRow, PropertyRow, Value

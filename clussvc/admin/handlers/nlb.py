@@ -31,8 +31,6 @@ from clussvc.diagnostics.status.nlb_health import (
 )
 from clussvc.diagnostics.status.report import problem_rows
 from clussvc.diagnostics.validate.nlb_findings import diagnose_farm
-from clussvc.global_update import updates
-from clussvc.global_update.updates import Update
 from clussvc.model import reports
 from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
@@ -54,9 +52,11 @@ from clussvc.nlb.control import (
     command_rules,
     format_admin_states,
 )
-from clussvc.nlb.farm_state import Farm, farm_of
 from clussvc.nlb.mac import mac_text
-from clussvc.resource_manager.addresses import parse_address
+from clussvc.state import updates
+from clussvc.state.farm_state import Farm, farm_of
+from clussvc.state.resources.addresses import parse_address
+from clussvc.state.updates import Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import (

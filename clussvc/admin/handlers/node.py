@@ -13,16 +13,11 @@ from clussvc.admin.handlers.support.properties import common_changes_of, common_
 from clussvc.admin.many import WhatIfRun
 from clussvc.admin.views import dto
 from clussvc.api.support.arguments import Assigned
-from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.diagnostics.status.constraint_report import capacity_rows
-from clussvc.global_update import updates
-from clussvc.global_update.updates import Update
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
-from clussvc.linux.syscalls import wall_ms
-from clussvc.membership.fencing import fenced_update
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -30,6 +25,11 @@ from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
 from clussvc.model.security.risks import ALL, Risk, RiskKind
+from clussvc.quorum.membership.fencing import fenced_update
+from clussvc.state import updates
+from clussvc.state.constraints.capacity import Usage
+from clussvc.state.updates import Update
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import CapacityRow

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.handlers.base import (
     BadArgument,
@@ -27,19 +28,18 @@ from clussvc.admin.handlers.base import (
 from clussvc.admin.roles import Role
 from clussvc.admin.visibility.limited import unlimited
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
+from clussvc.api.engine.leftovers import abandoned_progress, leftovers_of
+from clussvc.api.engine.rows import operation_row, required_role
 from clussvc.api.requests import Plain, R, Start, StartType, plain
-from clussvc.global_update.apply.operations import operation_not_found
-from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation, Update
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import Lock, Operation, find_operation
 from clussvc.model.reports import Report
 from clussvc.model.security.risks import ALL, NEEDS_FORCE, Risk, RiskKind
 from clussvc.model.win32 import Win32
-from clussvc.operations.leftovers import abandoned_progress, leftovers_of
-from clussvc.operations.rows import operation_row, required_role
-from clussvc.ports import ClusterAccess
-from clussvc.resources.types.manifests import Manifest
+from clussvc.resources.manifests import Manifest
+from clussvc.state.apply.operations import operation_not_found
+from clussvc.state.updates import CancelOperation, SaveOperation, StartOperation, Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow
@@ -72,7 +72,7 @@ class OperationHandler(Handler):
 
     @answers(api.operation.preview)
     def preview(self, start: Start) -> OperationPreview:
-        from clussvc.operations import planning
+        from clussvc.api.engine import planning
 
         declared = self.declaration(start.object, start.method)
         if not isinstance(declared, StartType):
@@ -150,8 +150,8 @@ def _started_by(handler: Handler, request: RequestId) -> Operation | None:
 
 
 def _start(handler: Handler, declared: StartType[Any], request: RequestId, arguments: Plain) -> Report | None:
-    from clussvc.operations import planning
-    from clussvc.operations.arguments import redactor_of
+    from clussvc.api.engine import planning
+    from clussvc.api.engine.arguments import redactor_of
 
     accepted = handler.accepted
     if "force" in arguments:
@@ -173,10 +173,10 @@ def _start(handler: Handler, declared: StartType[Any], request: RequestId, argum
 
 
 def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan: Callable[..., R]) -> R:
-    """Call a function of :mod:`clussvc.operations.planning`, under the guard of the kind's package. Raises Refused."""
+    """Call a function of :mod:`clussvc.api.engine.planning`, under the guard of the kind's package. Raises Refused."""
     from clussvc.admin.operations.in_service import HandlerConnection, load_kind
-    from clussvc.operations.cluster import Failed
-    from clussvc.packages import guard
+    from clussvc.admin.packages import guard
+    from clussvc.api.engine.cluster import Failed
 
     manifest = load_kind(declared.name, handler.kinds)
     access = handler.access
@@ -204,7 +204,7 @@ def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan:
 
 def _require_own(config: Config, manifest: Manifest | None, kind: str, name: str) -> None:
     """Raise Failed if the named group or resource has none of an installed package's types."""
-    from clussvc.packages.scope import require_own
+    from clussvc.admin.packages.scope import require_own
 
     if manifest is None or manifest.is_built_in:
         return

@@ -14,7 +14,7 @@ from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 
 if TYPE_CHECKING:
-    from clussvc.operations.cluster import Cluster
+    from clussvc.api.engine.cluster import Cluster
 
 T = TypeVar("T")
 
@@ -29,14 +29,14 @@ class PackageHandler(Handler):
     def cluster(self) -> Cluster:
         """Sends queries with the caller's role, and runs jobs. A ``Failed`` that is not caught becomes the refusal."""
         from clussvc.admin.operations.in_service import HandlerConnection
-        from clussvc.operations.cluster import Cluster
+        from clussvc.api.engine.cluster import Cluster
 
         return Cluster(HandlerConnection(self.access, self.caller, self.kinds, runs_jobs=True))
 
     def invoke(self, method: Callable[[], T]) -> T:
         """Run a method of the package under its guard."""
-        from clussvc.operations.cluster import Failed
-        from clussvc.packages import guard
+        from clussvc.admin.packages import guard
+        from clussvc.api.engine.cluster import Failed
 
         try:
             return guard.call(self.manifest, method)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.handlers.base import Handler
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.configuration import ConfigurationHandler
@@ -22,13 +23,12 @@ from clussvc.admin.handlers.package import PackageHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.handlers.self_fence import SelfFenceHandler
+from clussvc.admin.packages import discovery
 from clussvc.admin.roles import Caller
 from clussvc.api.requests import DECLARED, StartType
-from clussvc.deployment.handler.api_object import DeploymentHandler
-from clussvc.packages import discovery
-from clussvc.patching.handler import PatchHandler
-from clussvc.ports import ClusterAccess
-from clussvc.resources.types.manifests import Manifest
+from clussvc.resources.manifests import Manifest
+from clussvc.rollouts.deployment.handler.api_object import DeploymentHandler
+from clussvc.rollouts.patching.handler import PatchHandler
 
 
 class _HandlerClasses(dict[str, type[Handler]]):
@@ -42,7 +42,7 @@ class _HandlerClasses(dict[str, type[Handler]]):
 
 
 def _class_of(manifest: Manifest) -> type[Handler]:
-    from clussvc.packages import guard
+    from clussvc.admin.packages import guard
 
     guard.load(manifest, f"{manifest.package}.requests")
     if manifest.object not in DECLARED:

@@ -36,10 +36,6 @@ from clussvc.admin.views import dto, instances
 from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.observed import observed
-from clussvc.global_update import updates
-from clussvc.global_update.instances import possible_owners, resource_instances
-from clussvc.global_update.secret_values import marked_names
-from clussvc.global_update.updates import Update
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.data.checkpoint_size import checkpoint_size
@@ -48,8 +44,12 @@ from clussvc.model.resources.figures import METRICS_TOPIC, running_on
 from clussvc.model.security.access_lists import SECURITY
 from clussvc.model.user_input.file_digests import with_digests
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL
-from clussvc.resource_manager.checkpoints import checkpoints_of, normalize_path, unsaved_warnings
-from clussvc.resource_manager.known_types import is_disk
+from clussvc.state import updates
+from clussvc.state.instances import possible_owners, resource_instances
+from clussvc.state.resources.checkpoints import checkpoints_of, normalize_path, unsaved_warnings
+from clussvc.state.resources.known_types import is_disk
+from clussvc.state.secret_values import marked_names
+from clussvc.state.updates import Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import ResourceLogPage

@@ -10,13 +10,13 @@ from clussvc.admin.handlers.support.properties import common_changes_of, private
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto
 from clussvc.api.support.arguments import Assigned
-from clussvc.global_update import updates
-from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import type_refused
 from clussvc.model.resources.resource_type import for_level
-from clussvc.resource_manager.known_types import type_names
-from clussvc.resource_manager.type_versions import version_conflict
+from clussvc.state import updates
+from clussvc.state.resources.known_types import type_names
+from clussvc.state.resources.type_versions import version_conflict
+from clussvc.state.updates import Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import PropertyRow, TypeRow

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
-from clussvc.global_update.updates import SetSelfFencing, Update
-from clussvc.membership.self_fencing import METHODS_OF_SETTING, SELF_FENCING_TOPIC
 from clussvc.model.messages import Listed
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
+from clussvc.quorum.membership.self_fencing import METHODS_OF_SETTING, SELF_FENCING_TOPIC
+from clussvc.state.updates import SetSelfFencing, Update
 
 if TYPE_CHECKING:
     from clussvc.api.results.self_fence import SelfFenceNode, SelfFenceStatus

@@ -1,1 +1,1 @@
-"""The two drivers of operations (:mod:`clussvc.operations`): in the service, and in a client."""
+"""The two drivers of operations (:mod:`clussvc.api.engine`): in the service, and in a client."""

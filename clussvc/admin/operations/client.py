@@ -16,12 +16,12 @@ from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.admin.endpoints import RECONNECT_S
 from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
+from clussvc.api.engine import planning
+from clussvc.api.engine.arguments import PACKED_BYTES_MAX, pack
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.rows import operation_row
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
 from clussvc.model.security.risks import Risk, RiskKind
-from clussvc.operations import planning
-from clussvc.operations.arguments import PACKED_BYTES_MAX, pack
-from clussvc.operations.cluster import Failed
-from clussvc.operations.rows import operation_row
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow

@@ -14,15 +14,15 @@ from typing import Any, Final, cast
 
 from clussvc.admin.client import UNREACHABLE, ClusterClient, CommandRefused
 from clussvc.admin.endpoints import RECONNECT_PAUSE_S, RECONNECT_S, TRANSIENT
+from clussvc.admin.packages.scope import job_only_reads
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.runner import run_to_end
 from clussvc.api.requests import Change, Query, R
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Operation, Progress
 from clussvc.model.security.risks import ALL
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Failed
-from clussvc.operations.runner import run_to_end
-from clussvc.packages.scope import job_only_reads
+from clussvc.system.syscalls import wall_ms
 
 _STATUS_OF_ERROR: Final = {"connection-lost": Win32.RPC_S_CALL_FAILED} | dict.fromkeys(
     UNREACHABLE, Win32.EPT_S_NOT_REGISTERED

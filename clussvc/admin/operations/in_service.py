@@ -10,27 +10,27 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.admission import LARGE_WORK
 from clussvc.admin.checks.deploy_tokens import caller_of_steps
+from clussvc.admin.packages import guard, scope
 from clussvc.admin.roles import Caller, Role, find_role
+from clussvc.api.engine.cluster import Cancelled, Failed, Interrupted
+from clussvc.api.engine.leftovers import abandoned_progress
+from clussvc.api.engine.run import LINES_KEPT
+from clussvc.api.engine.runner import run_to_end
+from clussvc.api.engine.stall import stamped
 from clussvc.api.requests import Change, Query, R, StartType, plain
-from clussvc.global_update.apply.operations import lock_refusal
-from clussvc.global_update.updates import Batch, SaveOperation, Update
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Progress, find_operation
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Cancelled, Failed, Interrupted
-from clussvc.operations.leftovers import abandoned_progress
-from clussvc.operations.run import LINES_KEPT
-from clussvc.operations.runner import run_to_end
-from clussvc.operations.stall import stamped
-from clussvc.packages import guard, scope
-from clussvc.ports import ClusterAccess
-from clussvc.resources.types.manifests import Manifest
+from clussvc.resources.manifests import Manifest
+from clussvc.state.apply.operations import lock_refusal
+from clussvc.state.updates import Batch, SaveOperation, Update
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.admin.handlers.base import Handler

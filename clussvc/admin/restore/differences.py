@@ -7,11 +7,11 @@ from typing import Final
 
 from clussvc.admin.document import document_of
 from clussvc.admin.document.layout import AGENT, ATTRIBUTES, CLUSTER, LEFT_OUT, PARAMETERS, RESOURCES, TYPE, Plain
-from clussvc.global_update.object_values import NODE
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config
 from clussvc.model.security.secrets import SECRET_PROPERTIES, masked_text
-from clussvc.resource_manager.known_types import find_type, type_of
+from clussvc.state.object_values import NODE
+from clussvc.state.resources.known_types import find_type, type_of
 
 _TYPES: Final = "resource types"
 

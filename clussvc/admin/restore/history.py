@@ -26,10 +26,14 @@ from clussvc.admin.document.layout import (
     WISH,
 )
 from clussvc.api.requests import Change
-from clussvc.codec import to_plain
-from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
-from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
-from clussvc.global_update.object_values import (
+from clussvc.model.config import Config
+from clussvc.model.properties import find_property
+from clussvc.model.records import HistoryEntry, ValueChange
+from clussvc.model.resources.dependency_expression import format_expression, parse_expression
+from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
+from clussvc.state.audit_trail import TEXT_LENGTH_MAX
+from clussvc.state.constraints.dependencies import REFERENCE_PROPERTIES
+from clussvc.state.object_values import (
     ALTERNATIVES,
     ATTRIBUTE,
     DEPENDENCIES,
@@ -39,11 +43,7 @@ from clussvc.global_update.object_values import (
     PREFERRED_OWNERS,
     PRIVATE,
 )
-from clussvc.model.config import Config
-from clussvc.model.properties import find_property
-from clussvc.model.records import HistoryEntry, ValueChange
-from clussvc.model.resources.dependency_expression import format_expression, parse_expression
-from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
+from clussvc.system.codec import to_plain
 
 Key = tuple[str, str]
 """The kind and the name of an object."""

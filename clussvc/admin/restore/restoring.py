@@ -18,9 +18,9 @@ from clussvc.admin.document.layout import RESOURCES, WISH, Plain
 from clussvc.admin.document.notes import ignored_values
 from clussvc.admin.restore.differences import fixed_settings, reset_later_values, unrestored_settings
 from clussvc.api.requests import Change
-from clussvc.global_update.object_values import NODE, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
 from clussvc.model.user_input.phrases import abbreviated
+from clussvc.state.object_values import NODE, POSSIBLE_OWNERS, PREFERRED_OWNERS
 
 IDENTIFIERS: Final = "identifiers"
 """The section that marks a backup's document: for each kind of object, the names by id."""

@@ -9,7 +9,7 @@ from clussvc import api
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
-from clussvc.codec import PROPOSAL_BYTES_MAX
+from clussvc.system.codec import PROPOSAL_BYTES_MAX
 
 STEP_BYTES_MAX: Final = PROPOSAL_BYTES_MAX * 3 // 4
 """Size limit of one step. The rest of the log entry is left for the ids and field names that each change adds."""

@@ -15,11 +15,18 @@ from typing import Any, Final
 from clussvc.admin.document.layout import WISH
 from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
-from clussvc.codec import to_plain
-from clussvc.compat.events import is_undo
-from clussvc.constraints.dependencies import KINDS
-from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
-from clussvc.global_update.object_values import (
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.messages import Listed, Message
+from clussvc.model.properties import find_property
+from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
+from clussvc.model.reports import Report
+from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
+from clussvc.model.sentences.events import is_undo
+from clussvc.model.service_log.lines import format_time
+from clussvc.model.win32 import Win32
+from clussvc.state.audit_trail import TEXT_LENGTH_MAX
+from clussvc.state.constraints.dependencies import KINDS
+from clussvc.state.object_values import (
     DEPENDENCIES,
     FILES,
     GROUP,
@@ -30,14 +37,7 @@ from clussvc.global_update.object_values import (
     config_objects,
     values_of,
 )
-from clussvc.model.config import Config, Group, Resource
-from clussvc.model.messages import Listed, Message
-from clussvc.model.properties import find_property
-from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
-from clussvc.model.reports import Report
-from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
-from clussvc.model.service_log.lines import format_time
-from clussvc.model.win32 import Win32
+from clussvc.system.codec import to_plain
 
 CONFLICTS_MAX: Final = 5
 _SETS: Final = (DEPENDENCIES, POSSIBLE_OWNERS, FILES, KEYS, *(each.property_name for each in KINDS))

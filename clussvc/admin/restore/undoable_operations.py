@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.model.operations import Operation
 from clussvc.model.records import HistoryEntry, Selection
-from clussvc.ports import ClusterAccess
 
 KINDS: Final = (
     "Configuration.apply_in_steps",

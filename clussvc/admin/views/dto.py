@@ -10,18 +10,12 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import Plain, encoded, plain
-from clussvc.compat.details import STOPPING
-from clussvc.compat.events import undone_change
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import is_excluded
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER
-from clussvc.global_update.object_values import alternatives_of
-from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
 from clussvc.groups.switchover import last_reports, open_comparison
-from clussvc.membership.fence_levels import verified_levels
-from clussvc.membership.links.description import find_cuts
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -36,15 +30,21 @@ from clussvc.model.resources.conditions import DURABILITY, code_in
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.security.secrets import masked_text
+from clussvc.model.sentences.details import STOPPING
+from clussvc.model.sentences.events import undone_change
 from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resource_manager.paths.implied import (
+from clussvc.quorum.membership.links.description import find_cuts
+from clussvc.state.nodes.fence_levels import verified_levels
+from clussvc.state.object_values import alternatives_of
+from clussvc.state.paths.implied import (
     implied_reasons,
 )
+from clussvc.state.resources.known_types import find_type
+from clussvc.state.secret_values import shown_quorum_path
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import ClusterRow, QuorumStatus

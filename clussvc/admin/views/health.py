@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.visibility.limited import is_limited
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.recorded import RecordedHistory
@@ -13,7 +14,6 @@ from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.view import LiveView
-from clussvc.ports import ClusterAccess
 
 _OUTLOOK = ResilienceCache(time.monotonic)
 _LIMITED_OUTLOOK = ResilienceCache(time.monotonic)

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 from clussvc.admin.views import dto
 from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER, describe_suspension, suspension_of
-from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.refusals import instance_elsewhere, instance_required
 from clussvc.groups.reporting.status import has_instances, parallel_group_summary, resource_summary
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
+from clussvc.state.instances import resource_instances
+from clussvc.state.refusals import instance_elsewhere, instance_required
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import GroupRow, ResourceRow

@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from clussvc.membership.connectivity import failure_reason, interface_states, network_state, reported_interface, subnets
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.states import InterfaceState
+from clussvc.state.nodes.connectivity import (
+    failure_reason,
+    interface_states,
+    network_state,
+    reported_interface,
+    subnets,
+)
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import InterfaceRow, NetworkRow

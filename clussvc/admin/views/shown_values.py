@@ -5,20 +5,20 @@ from __future__ import annotations
 import json
 
 from clussvc.admin import named_items
+from clussvc.admin.access import ClusterAccess
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Shown
-from clussvc.global_update.expectations import changed_meanwhile, digest_of, editable_values, find_object, value_named
-from clussvc.global_update.object_values import PRIVATE, ConfigObject
-from clussvc.global_update.secret_values import holding_secrets, shown_private, wholly_secret
-from clussvc.global_update.updates import ExpectValue
 from clussvc.model import reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.mask import MASK
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.expectations import changed_meanwhile, digest_of, editable_values, find_object, value_named
+from clussvc.state.object_values import PRIVATE, ConfigObject
+from clussvc.state.resources.known_types import find_type
+from clussvc.state.secret_values import holding_secrets, shown_private, wholly_secret
+from clussvc.state.updates import ExpectValue
 
 
 def object_of(config: Config, kind: str, name: str) -> ConfigObject | Report:

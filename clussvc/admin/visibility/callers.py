@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import cast
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.roles import LOG_READER, Caller
 from clussvc.admin.visibility.limited import is_limited, unlimited
 from clussvc.api.requests import Declaration, Plain, QueryType
-from clussvc.ports import ClusterAccess
 
 
 def is_limited_caller(caller: Caller) -> bool:

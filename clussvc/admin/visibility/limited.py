@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.records import HistoryEntry
-from clussvc.ports import ClusterAccess
 
 
 class LimitedAccess:

@@ -10,16 +10,16 @@ from typing import Any, Final
 
 from clussvc.admin.views.stored_output import TextRewriter, without_printed_secrets
 from clussvc.admin.visibility.limited import LimitedAccess
-from clussvc.compat.stored_output import UNREADY_EVENT, event_without_output, stored_text_without_output
 from clussvc.model.config import Config
 from clussvc.model.operations import FINISHED_KEPT, RUNNING_MAX, Operation
 from clussvc.model.outages.retention import Retained
+from clussvc.model.patching.runs import patch_runs
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 from clussvc.model.security.quoted_output import WITHHELD, without_nested_output, without_output
 from clussvc.model.security.redaction import STRUCTURAL_FIELDS
+from clussvc.model.sentences.stored_output import UNREADY_EVENT, event_without_output, stored_text_without_output
 from clussvc.model.service_log.lines import parse_log_lines
 from clussvc.model.view import LiveView
-from clussvc.patching.values.runs import patch_runs
 
 OUTPUT_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "resources": ("detail", "warnings", "reload_failure", "failures", "standings"),
@@ -108,8 +108,8 @@ def _operation(operation: Operation, is_patch: bool) -> Operation:
 
 
 def _patch_result(result: str) -> dict[str, Any]:
-    from clussvc.operations.run import RESULT_BYTES_MAX
-    from clussvc.patching.values.stored_report import fit_report, read_report
+    from clussvc.api.engine.run import RESULT_BYTES_MAX
+    from clussvc.model.patching.stored_report import fit_report, read_report
 
     report = read_report(result)
     if not report.nodes and not report.output:

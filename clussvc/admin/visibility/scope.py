@@ -7,13 +7,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, Final
 
-from clussvc.constraints.dependencies import providers
-from clussvc.global_update.instances import with_replica_groups
 from clussvc.model.config import INSTANCE_SIGN, Config, Group, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.security.mask import MASK
 from clussvc.model.security.quoted_output import without_output
 from clussvc.model.security.redaction import Redactor
+from clussvc.state.constraints.dependencies import providers
+from clussvc.state.instances import with_replica_groups
 
 _WORD: Final = re.compile(r"\w+")
 _NOT_PROSE: Final = frozenset(

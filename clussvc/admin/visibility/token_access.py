@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.deploy_tokens import denial
 from clussvc.admin.roles import Caller
 from clussvc.admin.views.stored_output import without_printed_secrets
@@ -15,16 +16,15 @@ from clussvc.admin.visibility.output import view_without_output
 from clussvc.admin.visibility.scope import Scope, scope_of
 from clussvc.admin.visibility.token_config import config_for_token
 from clussvc.admin.wire import POLL_EVENTS_MAX
-from clussvc.compat.stored_output import event_without_output
-from clussvc.global_update.updates import Batch, Update
 from clussvc.model.config import INSTANCE_SIGN, Config, Group
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import EVERYTHING, HistoryEntry, Record, Selection, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.resources.figures import METRICS_TOPIC
+from clussvc.model.sentences.stored_output import event_without_output
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.view import LiveView
-from clussvc.ports import ClusterAccess
+from clussvc.state.updates import Batch, Update
 
 _METHODS_WITHOUT_TEXT: Final = frozenset(
     {"audit", "certificate_ends", "clocks_ms", "figures", "installed_types", "node_id", "redactor", "wait_for_index"}

@@ -13,13 +13,13 @@ from clussvc.admin.roles import Caller
 from clussvc.admin.views.stored_output import with_texts
 from clussvc.admin.visibility.output import OUTPUT_FIELDS
 from clussvc.admin.visibility.scope import Scope
-from clussvc.compat.stored_output import stored_text_without_output
 from clussvc.groups.reporting.waits import PartialConfig, Wait, planned_waits
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId
 from clussvc.model.operations import WHOLE_CLUSTER, Operation, find_operation
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
+from clussvc.model.sentences.stored_output import stored_text_without_output
 
 WITHHELD: Final = "A deploy token sees these details only for its own groups."
 _FOREIGN_OPERATION: Final = "operation that involves other groups"

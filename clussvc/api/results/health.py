@@ -4,7 +4,7 @@ from typing import NotRequired, TypedDict
 
 from clussvc.api.results.objects import FromNode, ProblemRow
 from clussvc.api.results.operations import OperationRow
-from clussvc.patching.results import PatchWindow
+from clussvc.api.results.patching import PatchWindow
 
 
 class CapacityRow(TypedDict):

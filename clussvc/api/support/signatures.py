@@ -30,6 +30,6 @@ def type_hints(declaration: Declaration) -> dict[str, Any]:
 def _result_types() -> dict[str, Any]:
     names: dict[str, Any] = {}
     modules = [module.name for module in pkgutil.iter_modules(results.__path__, f"{results.__name__}.")]
-    for module in (*modules, "clussvc.deployment.results", "clussvc.patching.results"):
+    for module in modules:
         names |= vars(importlib.import_module(module))
     return names

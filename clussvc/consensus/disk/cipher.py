@@ -1,6 +1,7 @@
 """The cipher of the quorum disk: AES-256-GCM with keys derived from the key ring's secrets, which the disk never has.
 
-Every node has a new secret before any node uses it, and keeps all former ones (:mod:`clussvc.comms.key_ring`).
+Every node has a new secret before any node uses it, and keeps all former ones
+(:mod:`clussvc.consensus.transport.key_ring`).
 """
 
 from __future__ import annotations

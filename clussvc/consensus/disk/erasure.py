@@ -12,10 +12,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.linux.clock import steady_ms
+from clussvc.admin.access import QuorumDevice
 from clussvc.model.errors import ClusterError
-from clussvc.ports import QuorumDevice
 from clussvc.quorum.disk.layout import CHUNK_SECTORS, SECTOR_BYTES, decode_superblock, encode_superblock
+from clussvc.system.clock import steady_ms
 
 HANDOVER_MS: Final = 2_000
 _CHECK_VALID_MS: Final = HANDOVER_MS // 2

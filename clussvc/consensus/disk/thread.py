@@ -19,14 +19,13 @@ from typing import assert_never
 
 import structlog
 
+from clussvc.admin.access import Done, Outcome, OutcomeKind, QuorumDevice
 from clussvc.consensus.disk import wire
 from clussvc.consensus.disk.device_worker import DeviceWorker, superblock_of
-from clussvc.linux.clock import steady_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import DiskTiming
-from clussvc.ports import Done, Outcome, OutcomeKind, QuorumDevice
 from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
@@ -48,6 +47,7 @@ from clussvc.quorum.disk.messages import (
     YieldDisk,
 )
 from clussvc.quorum.disk.owner_lease import DiskRole
+from clussvc.system.clock import steady_ms
 
 CALLS_MAX = 16_384
 INBOX_BYTES_MAX = 64 * 1024 * 1024

@@ -57,9 +57,9 @@ from clussvc.consensus.raft.values import (
     RaftSettings,
     StateMachine,
 )
-from clussvc.linux.space_reserve import NoSpace
 from clussvc.model.errors import ClusterError
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.system.space_reserve import NoSpace
 
 FRAMES_PER_STEP_MAX = 512
 

@@ -30,9 +30,9 @@ from clussvc.consensus.raft.values import (
     StateMachine,
 )
 from clussvc.consensus.raft.wire import HEARTBEAT_BYTES_MAX, is_reply
-from clussvc.linux.clock import steady_s
-from clussvc.linux.wakeup import Wakeup
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.system.clock import steady_s
+from clussvc.system.wakeup import Wakeup
 
 CALLS_MAX = 16_384
 STOP_TIMEOUT_S = 30.0

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from clussvc.constraints.dependencies import all_firm_providers
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.global_update.instances import possible_nodes, resource_instances
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.problems import Problem
 from clussvc.model.states import ResourceState
+from clussvc.state.constraints.dependencies import all_firm_providers
+from clussvc.state.instances import possible_nodes, resource_instances
 
 _CAUSED_BY_OWNER: Final = ("owner-unreachable", "owner-inactive", "clients-cut-off")
 _CAUSED_BY_PROVIDERS: Final = ("group-blocked", "group-waiting")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.constraints.capacity import CLASS_PREFIX, demand
-from clussvc.constraints.dependencies import dependents, providers
 from clussvc.groups.planning.constraints.damping import PERIOD_MS, recent_moves
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.model.config import DEFAULT_PRIORITY, Group
+from clussvc.state.constraints.capacity import CLASS_PREFIX, demand
+from clussvc.state.constraints.dependencies import dependents, providers
 
 
 def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterator[str]:

@@ -8,12 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from clussvc.compat.reasons import in_past_tense
-from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.explain.constraints import describe_constraints
 from clussvc.diagnostics.prediction import describe_own_wait, expected_outages
-from clussvc.global_update.instances import possible_nodes
-from clussvc.global_update.updates import AssignGroup
 from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.owner.suspension import disk_obstacle, suspension_limit_ms
 from clussvc.groups.owner.unproven import describe_unproven
@@ -34,11 +30,15 @@ from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failo
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.starts import MEASURED_DELAY
+from clussvc.model.sentences.reasons import in_past_tense
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
-from clussvc.recovery.outage import ExpectedOutage
-from clussvc.recovery.waits import waits_in
+from clussvc.quorum.recovery.outage import ExpectedOutage
+from clussvc.quorum.recovery.waits import waits_in
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.instances import possible_nodes
+from clussvc.state.updates import AssignGroup
 
 Uptimes = Mapping[NodeId, NodeUptime] | None
 

@@ -13,7 +13,6 @@ from clussvc.diagnostics.resilience import problems_after, second_failure_proble
 from clussvc.diagnostics.rules.link_problems import link_obstacle
 from clussvc.diagnostics.rules.replication import stale_replicas
 from clussvc.diagnostics.snapshot import listed_name
-from clussvc.global_update.instances import resource_instances
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.losses import listed
 from clussvc.groups.planning.constraints.colocation import with_followers
@@ -29,12 +28,13 @@ from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.alternatives import is_idle
-from clussvc.resource_manager.dependency import is_blocked_by
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.instances import resource_instances
+from clussvc.state.paths.implied import (
     implied_reasons,
     with_implied,
 )
+from clussvc.state.resources.alternatives import is_idle
+from clussvc.state.resources.dependency import is_blocked_by
 
 _LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
 _TIMED_MAX = 5

@@ -7,9 +7,9 @@ import re
 from clussvc.diagnostics.explain.present import describe_shutdown
 from clussvc.diagnostics.snapshot import Answers
 from clussvc.groups.planning.drain import drain
-from clussvc.membership.fence_levels import order_questions
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.state.nodes.fence_levels import order_questions
 
 
 def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:

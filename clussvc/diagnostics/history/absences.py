@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.compat.events import is_quorum_loss, silences_in, times_of, without_times
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS, find_onsets
 from clussvc.diagnostics.history.outages import Outage
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
+from clussvc.model.sentences.events import is_quorum_loss, silences_in, times_of, without_times
 from clussvc.model.service_log.lines import format_duration, format_time
 
 EVENTS: Final = (*LOSSES, "node.stopping", "node.evicted", NODE_OUTAGE, CLUSTER_OUTAGE)

@@ -22,7 +22,7 @@ from clussvc.model.outages.retention import STATE, TRIMMED
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.service_log.lines import format_duration
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.alternatives import is_idle
+from clussvc.state.resources.alternatives import is_idle
 
 RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed", "node.renamed", "cluster.renamed")
 EVENTS: Final = (*REPLAYED, *RENAMES, GAP, STATE, TRIMMED, FARM_HEALTH, "group.instance_added")

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.compat.events import is_exit
-from clussvc.global_update.object_values import PRIVATE
+from clussvc.groups.resources.state_machine import STABLE_AFTER_MS
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.records import HistoryEntry, ValueChange
-from clussvc.resource_manager.state_machine import STABLE_AFTER_MS
+from clussvc.model.sentences.events import is_exit
+from clussvc.state.object_values import PRIVATE
 
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
 _QUOTED_LENGTH_MIN: Final = 4

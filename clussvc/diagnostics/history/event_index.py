@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from clussvc.compat.events import former_owner
 from clussvc.diagnostics.history import states
 from clussvc.diagnostics.history.losses import find_onsets
 from clussvc.diagnostics.history.membership import Membership
@@ -16,6 +15,7 @@ from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import HistoryEntry
+from clussvc.model.sentences.events import former_owner
 
 
 class EventIndex:

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat import events
 from clussvc.diagnostics.history import availability
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.losses import SLACK_MS
@@ -20,6 +19,7 @@ from clussvc.model.outages.incidents import Incident, IncidentKind, NodeIncident
 from clussvc.model.outages.interruptions import InterruptionKind
 from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
+from clussvc.model.sentences import events
 
 _STALL: Final = "node.stalled"
 _SUSPENSIONS: Final = ("group.resumed", "group.terminated")

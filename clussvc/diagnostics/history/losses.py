@@ -14,12 +14,12 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Final
 
-from clussvc.compat import events
-from clussvc.compat.events import silences_in, times_of
 from clussvc.model.hot_values import hot_value
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
+from clussvc.model.sentences import events
+from clussvc.model.sentences.events import silences_in, times_of
 
 OWN_LOSS: Final = "node.releasing"
 """The current outage of the answering node. It is not in the history yet, and is appended for each request."""

@@ -12,8 +12,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.compat.events import former_names
-from clussvc.compat.resource_events import (
+from clussvc.diagnostics.history.names import Renames
+from clussvc.model.config import INSTANCE_SIGN, Config, Group
+from clussvc.model.outages.retention import STATE
+from clussvc.model.records import GAP, HistoryEntry, Record
+from clussvc.model.sentences.events import former_names
+from clussvc.model.sentences.resource_events import (
     CREATED,
     DELETED,
     MOVED,
@@ -22,10 +26,6 @@ from clussvc.compat.resource_events import (
     group_joined,
     group_left,
 )
-from clussvc.diagnostics.history.names import Renames
-from clussvc.model.config import INSTANCE_SIGN, Config, Group
-from clussvc.model.outages.retention import STATE
-from clussvc.model.records import GAP, HistoryEntry, Record
 
 KINDS: Final = ("group", "resource")
 _RENAMES: Final = ("group.renamed", "resource.renamed")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
-from clussvc.compat.events import former_names
 from clussvc.model.records import HistoryEntry
+from clussvc.model.sentences.events import former_names
 
 
 class Renames:

@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator, Set
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat.events import ends_maintenance, nodes_of_request, transient_attributes_in
-from clussvc.constraints.dependencies import all_firm_providers
 from clussvc.diagnostics.history.outages import Outage
-from clussvc.global_update.instances import replicas_of, resource_instances
-from clussvc.global_update.object_values import ATTRIBUTE
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.records import HistoryEntry
+from clussvc.model.sentences.events import ends_maintenance, nodes_of_request, transient_attributes_in
 from clussvc.model.service_log.lines import format_duration, format_time
+from clussvc.state.constraints.dependencies import all_firm_providers
+from clussvc.state.instances import replicas_of, resource_instances
+from clussvc.state.object_values import ATTRIBUTE
 
 _VERBS: Final = {
     "group.wanted_online": "started",

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from clussvc.compat.events import delay_of
-from clussvc.compat.resource_events import DELETED
 from clussvc.diagnostics.history.causes import configured_name
 from clussvc.diagnostics.history.losses import Onset
 from clussvc.model.outages.network import RECONNECTED
 from clussvc.model.records import HistoryEntry, Record
+from clussvc.model.sentences.events import delay_of
+from clussvc.model.sentences.resource_events import DELETED
 
 NETWORK: Final = ""
 """What an outage is missing, beside resources, while clients cannot reach the group. No resource has this name."""

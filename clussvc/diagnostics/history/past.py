@@ -11,7 +11,16 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat.events import (
+from clussvc.diagnostics.history.causes import Suspect, configured_name, likely_cause, likely_cause_on_node
+from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS
+from clussvc.diagnostics.history.outages import Outage
+from clussvc.diagnostics.history.replay import GroupHistory
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED
+from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS
+from clussvc.model.properties import find_property
+from clussvc.model.records import HistoryEntry, Record, ValueChange
+from clussvc.model.security.secrets import MASK
+from clussvc.model.sentences.events import (
     delay_of,
     is_own_refusal,
     refusal_summary,
@@ -20,19 +29,10 @@ from clussvc.compat.events import (
     without_process_ids,
     without_times,
 )
-from clussvc.diagnostics.history.causes import Suspect, configured_name, likely_cause, likely_cause_on_node
-from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS
-from clussvc.diagnostics.history.outages import Outage
-from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.global_update.object_values import POSSIBLE_OWNERS, PRIVATE
-from clussvc.model.outages.network import CUT_OFF, RECONNECTED
-from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS
-from clussvc.model.properties import find_property
-from clussvc.model.records import HistoryEntry, Record, ValueChange
-from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
 from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
+from clussvc.state.object_values import POSSIBLE_OWNERS, PRIVATE
 
 NO_ENTRIES: Final = "The service log of {} has no entries for that time."
 LOOKBACK_MS: Final = 30_000

@@ -9,14 +9,14 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final
 
-from clussvc.compat.details import is_link_recovery
-from clussvc.compat.events import is_failover_for, is_forced_failure, is_requested_stop, is_unclean_stop
 from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH
 from clussvc.model.outages.network import CUT_OFF
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
+from clussvc.model.sentences.details import is_link_recovery
+from clussvc.model.sentences.events import is_failover_for, is_forced_failure, is_requested_stop, is_unclean_stop
 from clussvc.model.service_log.lines import LogLine, format_time
 
 TOGETHER_MS: Final = 2_000

@@ -8,13 +8,13 @@ from typing import Final
 from clussvc.diagnostics.history.causes import standing_cause
 from clussvc.diagnostics.history.operations import related_names
 from clussvc.diagnostics.snapshot import History, SuspectedChange
-from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.outages.retention import Retained
 from clussvc.model.records import GAP, HistoryEntry, Selection
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import format_time
+from clussvc.state.object_values import PRIVATE
 
 QUERIES_MAX: Final = 10
 """The limit of queries for one assessment, since each may scan the whole history. Further problems lack its facts."""

@@ -14,7 +14,15 @@ from dataclasses import replace
 from itertools import islice, takewhile
 from typing import Final
 
-from clussvc.compat.events import (
+from clussvc.diagnostics.history import states
+from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
+from clussvc.diagnostics.history.outages import NETWORK, Outage
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.model.outages.retention import STATE, TRIMMED
+from clussvc.model.records import GAP, HistoryEntry, Record
+from clussvc.model.reports import Severity
+from clussvc.model.sentences.events import (
     delay_of,
     former_names,
     is_link_loss,
@@ -26,15 +34,7 @@ from clussvc.compat.events import (
     silences_in,
     undone_change,
 )
-from clussvc.compat.resource_events import DELETED, MOVED, affected_resources, is_online_unwanted
-from clussvc.diagnostics.history import states
-from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
-from clussvc.diagnostics.history.outages import NETWORK, Outage
-from clussvc.model.outages.network import CUT_OFF, RECONNECTED
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
-from clussvc.model.outages.retention import STATE, TRIMMED
-from clussvc.model.records import GAP, HistoryEntry, Record
-from clussvc.model.reports import Severity
+from clussvc.model.sentences.resource_events import DELETED, MOVED, affected_resources, is_online_unwanted
 
 _PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
 _REMOVALS: Final = ("resource.wanted_offline", DELETED, MOVED, "group.wanted_offline", "group.instance_removed")

@@ -6,13 +6,13 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.compat.events import former_owner
 from clussvc.groups.networks import client_network_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, ValueChange
+from clussvc.model.sentences.events import former_owner
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.alternatives import is_idle
+from clussvc.state.resources.alternatives import is_idle
 
 ONLINE: Final = "online"
 DOWN: Final = "down"

@@ -5,10 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from clussvc.constraints.availability import Availability, availability, may_be_running
-from clussvc.constraints.capacity import CLASS_PREFIX, Usage
-from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
-from clussvc.constraints.feasibility import infeasibility, unlimited_uses
 from clussvc.diagnostics.rules.start_advice import start_advice
 from clussvc.diagnostics.rules.subjects import of_group, of_node
 from clussvc.diagnostics.snapshot import Snapshot
@@ -18,6 +14,10 @@ from clussvc.model.ids import NodeId
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import StartWait
 from clussvc.model.suggestions import advice
+from clussvc.state.constraints.availability import Availability, availability, may_be_running
+from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage
+from clussvc.state.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
+from clussvc.state.constraints.feasibility import infeasibility, unlimited_uses
 
 _REBALANCE = advice("Once another node is available, preview the moves with:", "rebalance", {"dry-run": True})
 

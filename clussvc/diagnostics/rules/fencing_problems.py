@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from clussvc.diagnostics.observed import unreachable_nodes
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.membership.fence_levels import device_defect, fence_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
-from clussvc.recovery.fencing import patience_ms
+from clussvc.quorum.recovery.fencing import patience_ms
+from clussvc.state.nodes.fence_levels import device_defect, fence_levels
 
 
 def fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:

@@ -6,9 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from clussvc.compat.details import is_crash_loop, is_subnet_missing, reports_waiting
-from clussvc.constraints.dependencies import closure, named
-from clussvc.deployment.rules import abandoned_revision
+from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
@@ -17,13 +15,14 @@ from clussvc.diagnostics.rules.replication import stale_replicas
 from clussvc.diagnostics.rules.start_advice import after_resume, start_advice
 from clussvc.diagnostics.rules.subjects import of_group, of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, about_resource, listed_name
+from clussvc.diagnostics.status.patching import patch_advice
 from clussvc.diagnostics.status.suspended import describe_suspension
-from clussvc.global_update.instances import replicas_of
 from clussvc.groups.planning.drain import waits_for_resume
 from clussvc.groups.planning.failover_delay import describe_wait, remaining_delay_ms
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
+from clussvc.groups.resources import check_policy
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
@@ -40,22 +39,23 @@ from clussvc.model.resources.failures import (
     naming_node,
     root_cause,
 )
+from clussvc.model.sentences.details import is_crash_loop, is_subnet_missing, reports_waiting
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import host_warnings_of
-from clussvc.patching.report import patch_advice
-from clussvc.recovery.fencing import patience_ms
-from clussvc.replication.rules.takeover import TAKEOVER_CODES
-from clussvc.resource_manager import check_policy
-from clussvc.resource_manager.alternatives import is_idle, permits_group, without_spares
-from clussvc.resource_manager.checkpoints import unsaved_warnings
-from clussvc.resource_manager.data_risks import recorded_losses
-from clussvc.resource_manager.dependency import is_blocked_by
-from clussvc.resource_manager.known_types import find_type, is_type_missing
-from clussvc.resource_manager.paths.implied import (
+from clussvc.quorum.recovery.fencing import patience_ms
+from clussvc.state.constraints.dependencies import closure, named
+from clussvc.state.instances import replicas_of
+from clussvc.state.paths.implied import (
     with_implied,
 )
+from clussvc.state.replication.takeover import TAKEOVER_CODES
+from clussvc.state.resources.alternatives import is_idle, permits_group, without_spares
+from clussvc.state.resources.checkpoints import unsaved_warnings
+from clussvc.state.resources.data_risks import recorded_losses
+from clussvc.state.resources.dependency import is_blocked_by
+from clussvc.state.resources.known_types import find_type, is_type_missing
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.compat.events import with_stall_explained
 from clussvc.diagnostics.observed import nodes_without_lease
 from clussvc.diagnostics.rules.link_problems import link_obstacle
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
@@ -21,6 +20,7 @@ from clussvc.model.outages.interruptions import (
 )
 from clussvc.model.problems import Health, Problem
 from clussvc.model.security.secrets import masked_text
+from clussvc.model.sentences.events import with_stall_explained
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.suggestions import advice
 

@@ -6,15 +6,22 @@ from collections.abc import Iterator, Set
 from itertools import permutations
 from typing import TYPE_CHECKING, Final
 
-from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.membership.links.description import Cut, Traffic, describe_clone, describe_cuts, find_cuts, node_names
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.problems import Health, Level, Problem
+from clussvc.model.sentences.reasons import was_excluded
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LiveView
+from clussvc.quorum.membership.links.description import (
+    Cut,
+    Traffic,
+    describe_clone,
+    describe_cuts,
+    find_cuts,
+    node_names,
+)
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import LinkRow

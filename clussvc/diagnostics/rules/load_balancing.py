@@ -10,7 +10,7 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
-from clussvc.nlb.farm_state import Farm, farms
+from clussvc.state.farm_state import Farm, farms
 
 _REPORTED_AS_GROUP_PROBLEMS: Final = ("nlb-host-failed", "nlb-host-pending", "nlb-host-down")
 _SUMMARIES: Final = {

@@ -5,28 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from clussvc.autonomy.observation import describe_running
-from clussvc.compat.details import is_credential_rejected
-from clussvc.compat.reasons import health_fault
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
-from clussvc.membership.links.working_set import PROBATION_MS_MAX
+from clussvc.diagnostics.status.patching import patch_advice, paused_advice
+from clussvc.groups.autonomy.observation import describe_running
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
+from clussvc.model.sentences.details import is_credential_rejected
+from clussvc.model.sentences.reasons import health_fault
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
 from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import is_store_url
-from clussvc.patching.report import patch_advice, paused_advice
+from clussvc.quorum.membership.links.working_set import PROBATION_MS_MAX
 from clussvc.quorum.repair_advice import lost_disk_advice, read_only_advice
+from clussvc.state.nodes.connectivity import failure_reason, interface_states, no_problems_reported
 
 
 def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from clussvc.api.engine.stall import STALLED_AFTER_MS, last_progress_ms
 from clussvc.diagnostics.rules.subjects import of_cluster
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.operations import Operation, running
+from clussvc.model.patching.runs import KINDS as PATCH_KINDS
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
-from clussvc.operations.stall import STALLED_AFTER_MS, last_progress_ms
-from clussvc.patching.values.runs import KINDS as PATCH_KINDS
 
 
 def operation_problems(snapshot: Snapshot) -> Iterator[Problem]:

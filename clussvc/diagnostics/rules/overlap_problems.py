@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 from clussvc.diagnostics.rules.subjects import of_group, of_resource
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
-from clussvc.global_update.instances import possible_nodes
-from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice, command
-from clussvc.resource_manager.unprotected_disks import describe_fence_wait, describe_risk, needs_fence
+from clussvc.state.instances import possible_nodes
+from clussvc.state.nodes.fence_levels import fence_levels
+from clussvc.state.resources.unprotected_disks import describe_fence_wait, describe_risk, needs_fence
 
 
 def overlap_problems(snapshot: Snapshot) -> Iterator[Problem]:

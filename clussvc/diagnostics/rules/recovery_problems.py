@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.prediction import (
     describe_duration,
     expected_outages,
@@ -19,11 +18,12 @@ from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import READINESS_CHECK
-from clussvc.recovery.fencing import failover_awaits_fence, fencing_delay_ms
-from clussvc.recovery.outage import ExpectedOutage
-from clussvc.recovery.starts import unchecked_programs
-from clussvc.recovery.waits import WaitReason, waits_in
-from clussvc.resource_manager.known_types import type_of
+from clussvc.quorum.recovery.fencing import failover_awaits_fence, fencing_delay_ms
+from clussvc.quorum.recovery.outage import ExpectedOutage
+from clussvc.quorum.recovery.starts import unchecked_programs
+from clussvc.quorum.recovery.waits import WaitReason, waits_in
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.resources.known_types import type_of
 
 NAMED_MAX = 3
 _REMEDIES = {

@@ -10,14 +10,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.compat.replica_status import is_disconnected, lowered_settings, settings_pending_restart
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
 from clussvc.diagnostics.rules.start_advice import start_advice
 from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.diagnostics.status.patching import patch_advice
 from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication, running_reports
 from clussvc.model.config import Config, Group, Node, Resource
@@ -32,15 +30,17 @@ from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.switchover import ReplicaReport
+from clussvc.model.sentences.replica_status import is_disconnected, lowered_settings, settings_pending_restart
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
-from clussvc.patching.report import patch_advice
-from clussvc.replication.rules.exclusions import exclusions, has_modes, node_options
-from clussvc.replication.rules.strictness import durability_of, missing_strict_replicas
-from clussvc.replication.rules.sync_set import is_spare
-from clussvc.resource_manager.hooks.problems import REPLICATE
-from clussvc.resource_manager.hooks.views import restart_advice
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.hooks.problems import REPLICATE
+from clussvc.state.hooks.views import restart_advice
+from clussvc.state.instances import possible_nodes, replicas_of
+from clussvc.state.replication.exclusions import exclusions, has_modes, node_options
+from clussvc.state.replication.strictness import durability_of, missing_strict_replicas
+from clussvc.state.replication.sync_set import is_spare
+from clussvc.state.resources.known_types import find_type
 
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"

@@ -23,9 +23,9 @@ from clussvc.diagnostics.rules import (
     type_problems,
 )
 from clussvc.diagnostics.snapshot import Rule, Snapshot
+from clussvc.diagnostics.status import patching as patching
+from clussvc.diagnostics.status.restore_tests import unproven_backups
 from clussvc.model.problems import Problem
-from clussvc.patching import report as patching
-from clussvc.replication.restore_tests.report import unproven_backups
 
 RULES: Final[tuple[Rule, ...]] = (
     node_problems.quorum_problems,

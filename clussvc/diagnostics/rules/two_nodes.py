@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from clussvc.compat.reasons import split_tie
-from clussvc.membership.fence_levels import verified_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.quorum import QuorumKind
+from clussvc.model.sentences.reasons import split_tie
 from clussvc.model.view import LiveView
 from clussvc.quorum.repair_advice import force_command
+from clussvc.state.nodes.fence_levels import verified_levels
 
 
 def tie_warnings(config: Config) -> list[str]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from clussvc.constraints.capacity import CLASS_PREFIX, Usage, amounts
-from clussvc.constraints.dependencies import Kind, Precedence, closure, dependents, providers
 from clussvc.groups.reporting.status import group_summary
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
+from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage, amounts
+from clussvc.state.constraints.dependencies import Kind, Precedence, closure, dependents, providers
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import CapacityRow, GroupConstraints, GroupDependencies, GroupLocation, RelatedGroup

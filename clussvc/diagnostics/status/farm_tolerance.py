@@ -5,11 +5,11 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass, replace
 
-from clussvc.autonomy.setting import obstacle
-from clussvc.global_update.result import with_node
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.model.config import Config, Group
-from clussvc.nlb.farm_state import Farm, HostCondition
+from clussvc.state.autonomy.setting import obstacle
+from clussvc.state.farm_state import Farm, HostCondition
+from clussvc.state.result import with_node
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,17 +7,17 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.autonomy.observation import with_answering_hosts
 from clussvc.diagnostics.rules.autonomy_problems import held_failures
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
-from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.result import with_resources
+from clussvc.groups.autonomy.observation import with_answering_hosts
 from clussvc.model.config import Config, Resource
 from clussvc.model.problems import Problem
 from clussvc.model.view import LiveView
 from clussvc.nlb.config.port_rule import PortRule
-from clussvc.nlb.farm_state import Farm, FarmHealth, FarmHost, HostCondition, farm_of
+from clussvc.state.farm_state import Farm, FarmHealth, FarmHost, HostCondition, farm_of
+from clussvc.state.instances import resource_instances
+from clussvc.state.result import with_resources
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import FarmHostRow, FarmHostRule, FarmProblemRow, FarmRow

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum, unique
 
-from clussvc.global_update.checks.eligibility import check_possible_owner
-from clussvc.global_update.instances import replicas_of
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.status import GroupSummary
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import GroupState
-from clussvc.resource_manager.alternatives import permits_group, without_spares
-from clussvc.resource_manager.group_state import group_state
+from clussvc.state.checks.eligibility import check_possible_owner
+from clussvc.state.instances import replicas_of
+from clussvc.state.resources.alternatives import permits_group, without_spares
+from clussvc.state.resources.group_state import group_state
 
 
 @unique

@@ -8,10 +8,8 @@ from dataclasses import replace
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
+from clussvc.api.engine.rows import operation_row
 from clussvc.api.requests import encoded
-from clussvc.autonomy.observation import online_instances
-from clussvc.compat.replica_status import shows_progress
-from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.group_problems import is_serving
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_rows
@@ -19,10 +17,11 @@ from clussvc.diagnostics.rules.operation_problems import problems_of_other_group
 from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows, constraint_report
 from clussvc.diagnostics.status.node_cells import node_cells
+from clussvc.diagnostics.status.patching import next_window, open_window
+from clussvc.diagnostics.status.restore_tests import restore_test_status
 from clussvc.diagnostics.status.suspended import SUSPENDED, suspension_of
-from clussvc.global_update.instances import resource_instances
+from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
-from clussvc.membership.adaptive.policy import describe_lengthened_lease
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
@@ -30,17 +29,18 @@ from clussvc.model.outages.interruptions import avoided_series
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, agent_type
 from clussvc.model.resources.resource_type import claimed
+from clussvc.model.sentences.replica_status import shows_progress
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
-from clussvc.operations.rows import operation_row
-from clussvc.patching.report import next_window, open_window
-from clussvc.replication.restore_tests.report import restore_test_status
-from clussvc.resource_manager.alternatives import is_idle
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resource_manager.paths.implied import (
+from clussvc.resources.manifests import BUILT_IN
+from clussvc.state.constraints.capacity import Usage
+from clussvc.state.instances import resource_instances
+from clussvc.state.nodes.lease_policy import describe_lengthened_lease
+from clussvc.state.paths.implied import (
     implied_reasons,
 )
-from clussvc.resources.types.manifests import BUILT_IN
+from clussvc.state.resources.alternatives import is_idle
+from clussvc.state.resources.known_types import find_type
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import (

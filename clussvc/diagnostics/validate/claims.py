@@ -8,7 +8,7 @@ from clussvc.diagnostics.snapshot import Probes, about_resource
 from clussvc.model.config import Config, Resource
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.claims import ClaimKind, Conflict, Declared, find_conflicts, parse_claim
-from clussvc.resource_manager.known_types import find_type
+from clussvc.state.resources.known_types import find_type
 
 
 def claim_findings(config: Config, probes: Probes) -> Iterator[Problem]:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from clussvc.constraints.dependencies import closure, named
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.problems import Level, Problem
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.paths.implied import holders_of, is_in_effect, mounts_among, path_order
-from clussvc.resource_manager.paths.known_paths import NamedPath, named_paths
+from clussvc.state.constraints.dependencies import closure, named
+from clussvc.state.paths.implied import holders_of, is_in_effect, mounts_among, path_order
+from clussvc.state.paths.known_paths import NamedPath, named_paths
 
 
 def mount_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:

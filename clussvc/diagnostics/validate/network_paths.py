@@ -1,4 +1,6 @@
-"""Network tests: which paths between machines are measured (:mod:`clussvc.comms.net_probe`), and the findings."""
+"""Network tests: which paths between machines are measured (:mod:`clussvc.consensus.transport.net_probe`), and the
+findings.
+"""
 
 from __future__ import annotations
 

@@ -10,13 +10,13 @@ from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.rules.node_problems import interface_problems
 from clussvc.diagnostics.snapshot import Answers, Probes, Snapshot
 from clussvc.diagnostics.validate.fencing_advice import RESUME_ADVICE
-from clussvc.membership.fence_levels import disabled_devices, fence_levels, order_questions
 from clussvc.model.config import Config
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.settings import Timing
 from clussvc.model.sites import nodes_in_site, site_names, site_of
 from clussvc.model.suggestions import advice
 from clussvc.quorum.witness import LEASE_SHARE, SILENT_HEARTBEATS
+from clussvc.state.nodes.fence_levels import disabled_devices, fence_levels, order_questions
 
 CONSEQUENCES_MAX = 10
 

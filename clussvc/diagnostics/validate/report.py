@@ -8,6 +8,7 @@ from typing import Final
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.recovery_problems import wait_findings
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
+from clussvc.diagnostics.status.restore_tests import untested_backups
 from clussvc.diagnostics.validate import groups, machines, nlb_findings, redundancy
 from clussvc.diagnostics.validate.claims import claim_findings
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
@@ -19,9 +20,8 @@ from clussvc.diagnostics.validate.rows import worst_first
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
 from clussvc.diagnostics.validate.switchovers import switchover_findings
 from clussvc.diagnostics.validate.timing_findings import timing_findings
-from clussvc.global_update.instances import with_replica_groups
 from clussvc.model.problems import Level, Problem
-from clussvc.replication.restore_tests.report import untested_backups
+from clussvc.state.instances import with_replica_groups
 
 _REFUTED_BY: Final = {
     "node-ready": ("resource-failed", "second-copy", "firewall"),

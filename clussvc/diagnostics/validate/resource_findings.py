@@ -11,10 +11,10 @@ from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.properties import kind_of
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.known_settings import PropertyOwner
-from clussvc.resource_manager.accounts import account_of_resource
-from clussvc.resource_manager.hooks.calls import Answer
-from clussvc.resource_manager.hooks.problems import HOOK_FAILED
-from clussvc.resource_manager.mistakes import mistakes_of
+from clussvc.state.hooks.calls import Answer
+from clussvc.state.hooks.problems import HOOK_FAILED
+from clussvc.state.resources.accounts import account_of_resource
+from clussvc.state.resources.mistakes import mistakes_of
 
 
 def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:

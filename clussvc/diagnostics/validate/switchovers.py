@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from clussvc.diagnostics.snapshot import about_resource
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.instances import replicas_of
-from clussvc.global_update.updates import MoveGroup, RemovePossibleOwner, StopNode, Update, flattened
 from clussvc.groups.switchover import running_reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Problem
 from clussvc.model.resources.ocf_agents import POSITION_COMMAND
 from clussvc.model.states import ResourceState
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.instances import replicas_of
+from clussvc.state.updates import MoveGroup, RemovePossibleOwner, StopNode, Update, flattened
 
 
 def switchover_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:

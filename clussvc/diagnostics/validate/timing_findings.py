@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.diagnostics.snapshot import Answers
-from clussvc.membership.adaptive.policy import STEPS_MS
-from clussvc.membership.adaptive.stalls import lease_for_pause, tolerated_pause_ms
 from clussvc.model.config import Config
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.settings import base_timing
+from clussvc.quorum.membership.adaptive.stalls import lease_for_pause, tolerated_pause_ms
+from clussvc.state.nodes.lease_policy import STEPS_MS
 
 
 def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:

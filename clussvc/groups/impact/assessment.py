@@ -11,9 +11,6 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass
 from functools import partial
 
-from clussvc.constraints.capacity import Usage, needs_permission
-from clussvc.constraints.dependencies import is_wanted
-from clussvc.constraints.feasibility import infeasibility
 from clussvc.groups.impact import losses
 from clussvc.groups.impact.failback import failback_cautions
 from clussvc.groups.impact.forecast import Forecast, forecast, is_running
@@ -21,15 +18,18 @@ from clussvc.groups.impact.load_balancing import unserved_farms
 from clussvc.groups.impact.values import Affected, Caution, Deletion, Impact, Relocation
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import Projection, kept_without_quorum
+from clussvc.groups.resources.restart_policy import RestartVerdict, decide
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.resources.data.data_risks import DATA_LOST
-from clussvc.resource_manager.data_risks import move_risks, stop_risks
-from clussvc.resource_manager.dependency import blocked_by
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.constraints.capacity import Usage, needs_permission
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.constraints.feasibility import infeasibility
+from clussvc.state.paths.implied import (
     members_with_implied,
 )
-from clussvc.resource_manager.restart_policy import RestartVerdict, decide
+from clussvc.state.resources.data_risks import move_risks, stop_risks
+from clussvc.state.resources.dependency import blocked_by
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

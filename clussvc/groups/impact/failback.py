@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.compat.reasons import failback_reason
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.failover_policy import better_owners, failback_is_pending
 from clussvc.model.config import Config, Group
+from clussvc.model.sentences.reasons import failback_reason
 from clussvc.model.sites import preferred_nodes
 from clussvc.model.suggestions import command
 

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.global_update.instances import primary_resource_of
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.replica_users import is_reader, replicas_used_by
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resource_manager.dependency import blocked_by
+from clussvc.state.instances import primary_resource_of
+from clussvc.state.resources.dependency import blocked_by
 
 
 @dataclass(slots=True, kw_only=True)

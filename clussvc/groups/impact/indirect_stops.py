@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import is_wanted
-from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.updates import (
+from clussvc.groups.impact.forecast import is_running
+from clussvc.groups.planning.planner import plan
+from clussvc.groups.reporting.what_if import Changed, project
+from clussvc.model.config import Config, Group
+from clussvc.model.ids import NodeId
+from clussvc.state.apply.entry import config_after
+from clussvc.state.constraints.capacity import needs_permission
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.updates import (
     CreateResource,
     RemovePossibleOwner,
     SetGroupProperties,
@@ -16,11 +21,6 @@ from clussvc.global_update.updates import (
     Update,
     flattened,
 )
-from clussvc.groups.impact.forecast import is_running
-from clussvc.groups.planning.planner import plan
-from clussvc.groups.reporting.what_if import Changed, project
-from clussvc.model.config import Config, Group
-from clussvc.model.ids import NodeId
 
 NOTES_MAX: Final = 10
 

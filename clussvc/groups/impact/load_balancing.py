@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from clussvc.groups.impact.values import Caution
 from clussvc.model.config import Config
-from clussvc.nlb.farm_state import HostCondition, farms
+from clussvc.state.farm_state import HostCondition, farms
 
 
 def unserved_farms(before: Config, after: Config) -> Iterator[Caution]:

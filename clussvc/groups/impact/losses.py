@@ -7,25 +7,25 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
-from clussvc.global_update.instances import possible_nodes, primary_resources_of, replicas_of
-from clussvc.global_update.object_values import PRIVATE, secrets_of
 from clussvc.groups.impact.forecast import Forecast
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.placement import constraining_resources, rejection
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.groups.switchover import open_comparison, running_reports
-from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.resources.clone_state import newest_attribute
 from clussvc.model.security.risks import NOT_STRICT
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import abbreviated
-from clussvc.replication.rules.exclusions import exclusions
-from clussvc.replication.rules.possible_owners import impossible_owners
-from clussvc.replication.rules.strictness import durability_of, without_strict_mode
-from clussvc.replication.rules.sync_set import keeps_up, last_primary
+from clussvc.state.apply.replicas.forced_promotion import uses_scores
+from clussvc.state.instances import possible_nodes, primary_resources_of, replicas_of
+from clussvc.state.nodes.fence_levels import fence_levels
+from clussvc.state.object_values import PRIVATE, secrets_of
+from clussvc.state.replication.exclusions import exclusions
+from clussvc.state.replication.possible_owners import impossible_owners
+from clussvc.state.replication.strictness import durability_of, without_strict_mode
+from clussvc.state.replication.sync_set import keeps_up, last_primary
 
 NAMES_MAX: Final = 10
 

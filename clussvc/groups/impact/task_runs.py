@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from clussvc.global_update.updates import MoveGroup, StopNode, Update, flattened
 from clussvc.groups.impact.values import Caution, Impact
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
@@ -13,6 +12,7 @@ from clussvc.model.index import index_of
 from clussvc.model.programs.task_runs import TASK_RUNNING, TASK_TYPE, Outcome, TaskRecord, TaskRun, stop_wait_ms
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units
+from clussvc.state.updates import MoveGroup, StopNode, Update, flattened
 
 
 def tasks_in(config: Config) -> list[Resource]:

@@ -6,13 +6,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.compat.suspension_failures import is_lasting_obstacle
-from clussvc.global_update.defaults import groups_with_former_delay
 from clussvc.groups.owner.suspension import Suspension, suspension_limit_ms
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated
-from clussvc.recovery.starts import started_resources
+from clussvc.model.sentences.suspension_failures import is_lasting_obstacle
+from clussvc.quorum.recovery.starts import started_resources
+from clussvc.state.defaults import groups_with_former_delay
 
 SLOW_START_MS: Final = 1_000
 REMEMBERED_MS: Final = 24 * 3_600_000

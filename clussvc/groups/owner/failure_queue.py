@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from clussvc.global_update.updates import ResourceFailure
 from clussvc.model.ids import RequestId, ResourceId
+from clussvc.state.updates import ResourceFailure
 
 FAILURES_PER_REPORT_MAX = 100
 """Maximum number of failures in one log entry. The rest follow in the next entry."""

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.constraints.availability import stopping_dependents
-from clussvc.global_update.instances import primary_resource_of
-from clussvc.global_update.updates import MoveGroup
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.departure import is_shutting_down
+from clussvc.state.constraints.availability import stopping_dependents
+from clussvc.state.instances import primary_resource_of
+from clussvc.state.updates import MoveGroup
 
 
 def groups_to_stop(config: Config) -> Iterator[Group]:

@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.global_update.updates import Overlap
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.state.updates import Overlap
 
 LATE: Final = "the node did not release its resources within the release budget"
 DECLARED_DOWN: Final = "the node was declared down while its own clock still showed a lease, as after a pause"

@@ -2,7 +2,7 @@
 
 A sequencer exists only for a group that the replicated log assigns to this node in its current epoch, and only while
 the node is a member. The sequencers' results are turned into commands for resource monitors and updates for the log.
-Autonomous instances are the exception; see :mod:`clussvc.autonomy.held`.
+Autonomous instances are the exception; see :mod:`clussvc.groups.autonomy.held`.
 
 The epoch acts as a fencing token: the log refuses ownership updates that carry an earlier one.
 """
@@ -12,17 +12,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.constraints.availability import stopping_dependents
-from clussvc.global_update.instances import primary_resource_of, replicas_of
-from clussvc.global_update.secret_values import marked_names
-from clussvc.global_update.updates import (
-    GroupReleased,
-    ReportStartTime,
-    ReportStates,
-    RequestFailover,
-    ResourceFailure,
-    ResourceStatus,
-)
 from clussvc.groups.change_reasons import move_reason
 from clussvc.groups.live_migration import migrations
 from clussvc.groups.mirrors import mirror_view
@@ -40,6 +29,9 @@ from clussvc.groups.owner.write_through import with_dirsync
 from clussvc.groups.preparations import PreparationIndex
 from clussvc.groups.promotion import primary_address, replica_context
 from clussvc.groups.providers import providers_of, with_short_ttl
+from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR, autonomous_monitor, is_autonomous, package_monitor
+from clussvc.groups.resources.restart_policy import RestartBackoff, count_recent
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.groups.server_identity import server_identity
 from clussvc.groups.start_causes import StartCauses
 from clussvc.groups.switchover import awaits_demotion
@@ -64,14 +56,22 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
-from clussvc.replication.rules.exclusions import exclusions, has_modes
-from clussvc.replication.rules.strictness import durability_of, with_strictness
-from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
-from clussvc.resource_manager.known_types import find_type, has_capability, type_of
-from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR, autonomous_monitor, is_autonomous, package_monitor
-from clussvc.resource_manager.paths.foreign import foreign_mounts
-from clussvc.resource_manager.restart_policy import RestartBackoff, count_recent
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.state.constraints.availability import stopping_dependents
+from clussvc.state.instances import primary_resource_of, replicas_of
+from clussvc.state.paths.foreign import foreign_mounts
+from clussvc.state.replication.exclusions import exclusions, has_modes
+from clussvc.state.replication.strictness import durability_of, with_strictness
+from clussvc.state.resources.checkpoints import checkpoint_specs, size_limits
+from clussvc.state.resources.known_types import find_type, has_capability, type_of
+from clussvc.state.secret_values import marked_names
+from clussvc.state.updates import (
+    GroupReleased,
+    ReportStartTime,
+    ReportStates,
+    RequestFailover,
+    ResourceFailure,
+    ResourceStatus,
+)
 
 LINES_PER_REPORT_MAX = 250
 """Maximum number of state changes and failures in one log entry. The rest follow in the next entry. Even with the

@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, TypeVar
 
+from clussvc.groups.resources.monitor_pool import MonitorState, SavedMonitors
+from clussvc.groups.resources.restart_policy import RestartBackoff
+from clussvc.groups.resources.state_machine import LocalFailure, LocalResource
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
-from clussvc.resource_manager.monitor_pool import MonitorState, SavedMonitors
-from clussvc.resource_manager.restart_policy import RestartBackoff
-from clussvc.resource_manager.state_machine import LocalFailure, LocalResource
 
 LEASE_LEFT_MS: Final = 5_300
 """Minimum remaining lease time for starting an in-place restart. It takes a lease of 6 s to have this much."""

@@ -19,24 +19,24 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from clussvc.compat.details import is_subnet_missing
 from clussvc.groups.change_reasons import start_reason, stop_reason
 from clussvc.groups.owner import unproven
 from clussvc.groups.owner.deleted import NO_DELETIONS, Deletions
+from clussvc.groups.owner.path_bindings import PathBindings
 from clussvc.groups.owner.unproven import Capabilities
+from clussvc.groups.resources import check_policy
+from clussvc.groups.resources.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
 from clussvc.model.programs.task_runs import TaskRecord, is_task
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
+from clussvc.model.sentences.details import is_subnet_missing
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
-from clussvc.resource_manager import check_policy
-from clussvc.resource_manager.alternatives import dispensable, not_allowed_on
-from clussvc.resource_manager.dependency import blocked_by, is_blocked_by
-from clussvc.resource_manager.paths.bindings import PathBindings
-from clussvc.resource_manager.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.state.resources.alternatives import dispensable, not_allowed_on
+from clussvc.state.resources.dependency import blocked_by, is_blocked_by
 
 COMMANDS_PER_STEP_MAX = 250
 """Maximum number of monitor commands in one step. The rest follow in the next step, which is due immediately. The node

@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from clussvc.constraints.availability import essential_resources
+from clussvc.groups.resources.restart_policy import RESTART_AND_FAIL_OVER
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.dependency import dependents_closure, graph_of
-from clussvc.resource_manager.known_types import has_capability
-from clussvc.resource_manager.probe_ports import probe_port_of
-from clussvc.resource_manager.restart_policy import RESTART_AND_FAIL_OVER
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.state.constraints.availability import essential_resources
+from clussvc.state.resources.dependency import dependents_closure, graph_of
+from clussvc.state.resources.known_types import has_capability
+from clussvc.state.resources.probe_ports import probe_port_of
 
 
 def follows_group(config: Config, resource: Resource) -> bool:

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from clussvc.compat.replay_backlog import backlog_ms_in
-from clussvc.compat.replica_status import durability_remark
-from clussvc.global_update.instances import replicas_of
-from clussvc.global_update.updates import ReportStartTime
 from clussvc.groups.owner.suspension import disk_obstacle
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, StartRecord
 from clussvc.model.resources.traits import Capability
+from clussvc.model.sentences.replay_backlog import backlog_ms_in
+from clussvc.model.sentences.replica_status import durability_remark
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.recovery.starts import longest_path_ms, started_resources
-from clussvc.replication.rules.exclusions import has_modes
-from clussvc.resource_manager.known_types import has_capability
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.quorum.recovery.starts import longest_path_ms, started_resources
+from clussvc.state.instances import replicas_of
+from clussvc.state.replication.exclusions import has_modes
+from clussvc.state.resources.known_types import has_capability
+from clussvc.state.updates import ReportStartTime
 
 FindLocal = Callable[[ResourceId], LocalResource | None]
 

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.global_update.updates import EndedSuspension
 from clussvc.groups.owner import suspension as rules
 from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX
 from clussvc.groups.owner.suspension import HeldResource, Suspension
+from clussvc.groups.resources.state_machine import DETAIL_LENGTH_MAX, TERMINATE_RETRY_MS, LocalResource
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
@@ -27,7 +27,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.view import SuspensionView
-from clussvc.resource_manager.state_machine import DETAIL_LENGTH_MAX, TERMINATE_RETRY_MS, LocalResource
+from clussvc.state.updates import EndedSuspension
 
 
 @dataclass(slots=True)

@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.global_update.instances import primary_resource_of, replicas_of
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.known_types import is_disk, type_of
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.instances import primary_resource_of, replicas_of
+from clussvc.state.paths.implied import (
     with_implied,
 )
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.state.resources.known_types import is_disk, type_of
 
 RETURN_MS = 30_000
 """How long a suspension outlasts the group's FailoverDelay, for failure detection and readmission."""

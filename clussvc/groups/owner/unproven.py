@@ -14,12 +14,12 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Final
 
+from clussvc.groups.resources.state_machine import STABLE_AFTER_MS, LocalResource
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.dependency import blocked_by
-from clussvc.resource_manager.state_machine import STABLE_AFTER_MS, LocalResource
+from clussvc.state.resources.dependency import blocked_by
 
 CHANGED_ONLINE_MS: Final = 900_000
 """How long a resource that was changed while running must keep running to count as proven without a restart."""

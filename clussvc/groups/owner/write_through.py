@@ -6,11 +6,11 @@ from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.dependency import dependents_closure, graph_of
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.paths.implied import (
     members_with_implied,
 )
+from clussvc.state.resources.dependency import dependents_closure, graph_of
+from clussvc.state.resources.known_types import find_type
 
 MOUNT_OPTIONS: Final = "MountOptions"
 WRITE_THROUGH: Final = "WriteThrough"

@@ -13,22 +13,22 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import Batch, DropVote, NodeDown, Proposal, Update
 from clussvc.groups.planning.failback_delay import UptimeTracker
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.start_timeout import move_unstarted
 from clussvc.groups.stability import expired_series, next_review_ms
-from clussvc.membership import regroup
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.fencing import end_fence_waits, with_doubt
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import GroupId, NodeId, RequestId
 from clussvc.model.states import HealthFault
 from clussvc.quorum import tie_breaker
+from clussvc.quorum.membership import regroup
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.fencing import end_fence_waits, with_doubt
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import Batch, DropVote, NodeDown, Proposal, Update
 
 GROUPS_PER_PLAN_MAX = 100
 """Maximum number of decisions in one plan. Planning a thousand groups, or applying that many decisions, would take

@@ -6,15 +6,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from clussvc.global_update.updates import (
-    AllowStart,
-    AssignGroup,
-    CancelMove,
-    DenyFailover,
-    MoveGroup,
-    OnlineResource,
-    SetMaintenanceMode,
-)
 from clussvc.groups.planning.constraints.colocation import follows_by_itself
 from clussvc.groups.planning.constraints.damping import PERIOD_MS, recent_moves, unstable_ms
 from clussvc.groups.planning.constraints.outlook import Outlook
@@ -26,6 +17,15 @@ from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.states import MoveCause
 from clussvc.model.view import NodeUptime
+from clussvc.state.updates import (
+    AllowStart,
+    AssignGroup,
+    CancelMove,
+    DenyFailover,
+    MoveGroup,
+    OnlineResource,
+    SetMaintenanceMode,
+)
 
 PlannedUpdate = AssignGroup | MoveGroup | CancelMove | DenyFailover | OnlineResource | SetMaintenanceMode | AllowStart
 

@@ -15,10 +15,6 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from clussvc.constraints.capacity import demand, needs_permission
-from clussvc.constraints.dependencies import is_wanted
-from clussvc.global_update.result import with_node
-from clussvc.global_update.updates import Batch, MoveGroup, PauseNode, ResumeNode, StopNode
 from clussvc.groups.planning.constraints.colocation import (
     colocated_set,
     is_held,
@@ -34,6 +30,10 @@ from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.sites import nodes_preferred_to
 from clussvc.model.states import MoveCause
 from clussvc.nlb.balancers import has_balancer, is_last_host
+from clussvc.state.constraints.capacity import demand, needs_permission
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.result import with_node
+from clussvc.state.updates import Batch, MoveGroup, PauseNode, ResumeNode, StopNode
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.view import NodeUptime
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
 
 WAIT_MS_MAX = 3_600_000
 """Upper bound of the backoff. A longer FailbackDelay still applies."""

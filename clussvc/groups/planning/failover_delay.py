@@ -2,17 +2,17 @@
 
 The wait begins when the owner is declared down for its silence. Every node measures it on its own clock, so a new
 coordinator already knows how long a group has waited. There is no wait if the owner is known to have stopped.
-:mod:`clussvc.recovery.waits` chooses the duration unless an administrator has.
+:mod:`clussvc.quorum.recovery.waits` chooses the duration unless an administrator has.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from clussvc.constraints.dependencies import named
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Group, Node, failover_delay_ms
 from clussvc.model.ids import NodeId
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.state.constraints.dependencies import named
 
 READMISSION_MS = 2_000
 """How much longer a group waits for an owner that answers again. Its resume is then cheaper than any failover."""

@@ -21,8 +21,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
-from clussvc.compat.reasons import FAILBACK_PREFIX
-from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.planning.constraints.colocation import is_held, with_followers
 from clussvc.groups.planning.constraints.damping import unstable_ms
 from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, STABLE_MS, failback_wait_ms
@@ -30,10 +28,12 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.model.config import Config, Group, Resource, failback_window_open, failovers_in_period
 from clussvc.model.ids import NodeId
+from clussvc.model.sentences.reasons import FAILBACK_PREFIX
 from clussvc.model.sites import nodes_preferred_to, preferred_site_of
 from clussvc.model.states import MoveCause, ResourceState, StartWait
 from clussvc.model.user_input.time_zones import find_zone
 from clussvc.model.view import NodeUptime
+from clussvc.state.constraints.dependencies import is_wanted
 
 HOUR_MS = 3_600_000
 MINUTE_MS = 60_000

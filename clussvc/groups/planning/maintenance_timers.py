@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.global_update.updates import SetMaintenanceMode
 from clussvc.model.config import Config
+from clussvc.state.updates import SetMaintenanceMode
 
 REFRESH_MS: Final = 60_000
 SHOWN_ERROR_MS_MAX: Final = 5_000

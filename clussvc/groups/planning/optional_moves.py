@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, unique
 from typing import Final
 
-from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
 from clussvc.groups.planning.constraints.colocation import (
     awaits_dependent,
@@ -26,7 +25,8 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import reader_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
-from clussvc.resource_manager.data_risks import move_loss
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.resources.data_risks import move_loss
 
 RETRY_MS: Final = (0, 10_000, 60_000, 300_000)
 """How long a group avoids a node on which it has failed, by its number of recent failovers. After more failovers, and

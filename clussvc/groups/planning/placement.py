@@ -35,9 +35,6 @@ import hashlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.capacity import demand, needs_permission
-from clussvc.constraints.dependencies import is_wanted, named
 from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.outlook import Outlook
@@ -52,10 +49,13 @@ from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.messages import Message, extended_reason
 from clussvc.model.states import MoveCause
-from clussvc.replication.rules.sync_set import out_of_sync_reason
-from clussvc.resource_manager.alternatives import permits_group
-from clussvc.resource_manager.data_risks import copy_status, has_file_copies, move_risks, stranded_data
-from clussvc.resource_manager.known_types import is_type_missing
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.capacity import demand, needs_permission
+from clussvc.state.constraints.dependencies import is_wanted, named
+from clussvc.state.replication.sync_set import out_of_sync_reason
+from clussvc.state.resources.alternatives import permits_group
+from clussvc.state.resources.data_risks import copy_status, has_file_copies, move_risks, stranded_data
+from clussvc.state.resources.known_types import is_type_missing
 
 RELATED_FAILURES_MS = 300_000
 """Failures this close to the latest one count as the same incident, even if the resource was online in between. A

@@ -32,13 +32,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.capacity import demand, needs_permission
-from clussvc.constraints.dependencies import is_wanted, named
-from clussvc.global_update.apply.ownership import requested_start_node
-from clussvc.global_update.apply.resources import online_resource
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import AssignGroup, CancelMove, DenyFailover, OnlineResource, SetMaintenanceMode
 from clussvc.groups.live_migration import migrating_resources
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
 from clussvc.groups.planning.constraints import soft_moves, starts, unblocking
@@ -51,19 +44,26 @@ from clussvc.groups.planning.maintenance_timers import due_maintenance_updates
 from clussvc.groups.planning.placement import Choice, choose_target, obstacle, ownership_obstacle
 from clussvc.groups.promotion import is_leadership, owner_obstacle
 from clussvc.groups.takeover import failed_test, promotion_delay, ready_successors
-from clussvc.membership.connectivity import no_problems_reported
 from clussvc.model.config import Config, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, StartWait
 from clussvc.model.view import NodeUptime
-from clussvc.resource_manager.dependency import graph_of, providers_closure
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resource_manager.paths.implied import (
+from clussvc.state.apply.ownership import requested_start_node
+from clussvc.state.apply.resources import online_resource
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.capacity import demand, needs_permission
+from clussvc.state.constraints.dependencies import is_wanted, named
+from clussvc.state.nodes.connectivity import no_problems_reported
+from clussvc.state.paths.implied import (
     members_with_implied,
 )
-from clussvc.resource_manager.unprotected_disks import describe_fence_wait
+from clussvc.state.resources.dependency import graph_of, providers_closure
+from clussvc.state.resources.known_types import find_type
+from clussvc.state.resources.unprotected_disks import describe_fence_wait
+from clussvc.state.result import Accepted
+from clussvc.state.updates import AssignGroup, CancelMove, DenyFailover, OnlineResource, SetMaintenanceMode
 
 _RETURNING = (MoveCause.NODE_STOPPING, MoveCause.FAILBACK, *CONSTRAINT_CAUSES)
 """The causes after which a group returns to its last owner if it can."""

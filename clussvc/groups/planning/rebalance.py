@@ -8,8 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from clussvc.constraints.dependencies import named
-from clussvc.global_update.updates import MoveGroup
 from clussvc.groups.planning.constraints.colocation import with_followers
 from clussvc.groups.planning.constraints.soft_moves import conflict_free_nodes, is_movable, voluntary_target
 from clussvc.groups.planning.draft import Draft
@@ -18,7 +16,9 @@ from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resource_manager.alternatives import is_idle
+from clussvc.state.constraints.dependencies import named
+from clussvc.state.resources.alternatives import is_idle
+from clussvc.state.updates import MoveGroup
 
 _REASON: Final = "rebalance: {reason}"
 

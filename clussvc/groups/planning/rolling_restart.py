@@ -6,17 +6,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from clussvc.compat.details import reports_waiting
-from clussvc.compat.replica_status import has_not_caught_up, is_disconnected
-from clussvc.constraints.dependencies import providers
-from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.replica_users import replicas_used_by
+from clussvc.groups.resources.check_policy import is_check
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.operations import find_operation
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
+from clussvc.model.sentences.details import reports_waiting
+from clussvc.model.sentences.replica_status import has_not_caught_up, is_disconnected
 from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import (
     has_balancer,
@@ -25,11 +24,12 @@ from clussvc.nlb.balancers import (
     team_members,
 )
 from clussvc.nlb.config.properties import MASTER_REMEDY
-from clussvc.nlb.farm_state import Farm, FarmHost, farms
-from clussvc.replication.rules.sync_set import keeps_up
-from clussvc.resource_manager.alternatives import without_spares
-from clussvc.resource_manager.check_policy import is_check
-from clussvc.resource_manager.known_types import type_of
+from clussvc.state.constraints.dependencies import providers
+from clussvc.state.farm_state import Farm, FarmHost, farms
+from clussvc.state.instances import primary_resources_of, resource_instances
+from clussvc.state.replication.sync_set import keeps_up
+from clussvc.state.resources.alternatives import without_spares
+from clussvc.state.resources.known_types import type_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

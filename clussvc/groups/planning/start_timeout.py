@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from clussvc.global_update.updates import MoveGroup
 from clussvc.groups.planning.failover_policy import failover_allowance
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
@@ -21,6 +20,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.updates import MoveGroup
 
 START_TIMEOUT_MS = 30_000
 """How long an owner may take to begin starting a group. A dead monitor restarts within a second or two, or within ten

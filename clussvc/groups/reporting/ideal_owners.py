@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.constraints.availability import stopping_dependents
-from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import dependents
-from clussvc.global_update.updates import GroupReleased, ReportStates, ResourceStatus
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.alternatives import is_idle
-from clussvc.resource_manager.dependency import blocked_by
+from clussvc.state.constraints.availability import stopping_dependents
+from clussvc.state.constraints.capacity import needs_permission
+from clussvc.state.constraints.dependencies import dependents
+from clussvc.state.resources.alternatives import is_idle
+from clussvc.state.resources.dependency import blocked_by
+from clussvc.state.updates import GroupReleased, ReportStates, ResourceStatus
 
 
 def owner_updates(config: Config, *, all_groups: bool = False) -> Iterator[GroupReleased | ReportStates]:

@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from clussvc.constraints.availability import stopping_dependents
-from clussvc.global_update.checks.eligibility import check_can_own
-from clussvc.global_update.instances import resource_instances
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.reporting.waits import is_blocked, wait_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
-from clussvc.resource_manager.alternatives import without_spares
-from clussvc.resource_manager.group_state import group_state
-from clussvc.resource_manager.unprotected_disks import describe_fence_wait
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.availability import stopping_dependents
+from clussvc.state.instances import resource_instances
+from clussvc.state.resources.alternatives import without_spares
+from clussvc.state.resources.group_state import group_state
+from clussvc.state.resources.unprotected_disks import describe_fence_wait
 
 PARALLEL = "(parallel)"
 """Shown instead of a node name for a group or resource that runs on several nodes."""

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from clussvc.constraints.capacity import needs_permission
-from clussvc.constraints.dependencies import is_wanted
-from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import bare_reason
-from clussvc.resource_manager.unprotected_disks import describe_fence_wait
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.capacity import needs_permission
+from clussvc.state.constraints.dependencies import is_wanted
+from clussvc.state.resources.unprotected_disks import describe_fence_wait
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

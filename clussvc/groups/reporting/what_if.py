@@ -13,12 +13,32 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import assert_never
 
-from clussvc.compat.details import HANDED_OVER
-from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents, is_wanted
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.instances import resource_instances
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import (
+from clussvc.groups.owner.unproven import describe_unproven
+from clussvc.groups.planning.drain import describe_delayed_returns, resume
+from clussvc.groups.planning.failover_policy import failback
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.planner import plan
+from clussvc.groups.readiness import unready_nodes, unresolved_failures
+from clussvc.groups.reporting.conditional import conditional
+from clussvc.groups.reporting.ideal_owners import owner_updates
+from clussvc.groups.resources.restart_policy import RestartVerdict, decide
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.messages import bare_reason
+from clussvc.model.reports import Report
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.sentences.details import HANDED_OVER
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.quorum.membership.regroup import next_eviction
+from clussvc.quorum.recovery.outage import ExpectedOutage
+from clussvc.state.apply.entry import apply
+from clussvc.state.constraints.dependencies import CHAIN_LENGTH_MAX, dependents, is_wanted
+from clussvc.state.instances import resource_instances
+from clussvc.state.nodes.fence_levels import fence_levels, verified_levels
+from clussvc.state.nodes.majority import is_majority, votes_needed
+from clussvc.state.nodes.non_voters import is_non_voter
+from clussvc.state.result import with_resources
+from clussvc.state.updates import (
     AllowStart,
     MoveGroup,
     NodeDown,
@@ -31,26 +51,6 @@ from clussvc.global_update.updates import (
     ResourceStatus,
     Update,
 )
-from clussvc.groups.owner.unproven import describe_unproven
-from clussvc.groups.planning.drain import describe_delayed_returns, resume
-from clussvc.groups.planning.failover_policy import failback
-from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.planner import plan
-from clussvc.groups.readiness import unready_nodes, unresolved_failures
-from clussvc.groups.reporting.conditional import conditional
-from clussvc.groups.reporting.ideal_owners import owner_updates
-from clussvc.membership.fence_levels import fence_levels, verified_levels
-from clussvc.membership.regroup import next_eviction
-from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.messages import bare_reason
-from clussvc.model.reports import Report
-from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
-from clussvc.model.states import MoveCause, ResourceState
-from clussvc.quorum.majority import is_majority, votes_needed
-from clussvc.quorum.non_voters import is_non_voter
-from clussvc.recovery.outage import ExpectedOutage
-from clussvc.resource_manager.restart_policy import RestartVerdict, decide
 
 ROUNDS_MAX = 16 + 4 * CHAIN_LENGTH_MAX
 """Maximum number of rounds of planner and owners, enough to stop and start the longest chain of dependencies. Exceeding

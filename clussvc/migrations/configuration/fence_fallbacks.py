@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.global_update.result import Accepted, event_records
-from clussvc.membership.fence_levels import confirmed_names, order_questions
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.state.nodes.fence_levels import confirmed_names, order_questions
+from clussvc.state.result import Accepted, event_records
 
 ORDER_MAX: Final = 1_000
 MARKER_TYPE: Final = "generic script"

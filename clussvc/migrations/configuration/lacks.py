@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.global_update import updates
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
+from clussvc.state import updates
 
 Names = Mapping[str, str]
 """Names separated by spaces, by the kind of object or by the field of ``Config`` that holds the objects."""

@@ -25,7 +25,7 @@ from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
 from clussvc.nlb.config.properties import claimed_addresses, read_properties
 from clussvc.nlb.mac import Address
-from clussvc.resource_manager.value_rules import check_absolute, check_ip_address, check_service
+from clussvc.state.resources.value_rules import check_absolute, check_ip_address, check_service
 
 
 def _required(*names: str) -> tuple[PropertyInfo, ...]:

@@ -9,14 +9,6 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from clussvc.autonomy.setting import REQUIRED
-from clussvc.global_update import updates
-from clussvc.global_update.apply import cluster, handlers
-from clussvc.global_update.apply.credentials.api_tokens import API_TOKENS_MAX
-from clussvc.global_update.apply.credentials.certificates import CERTIFICATES_MAX
-from clussvc.global_update.apply.resource_types import dropped_property_in_use, with_types
-from clussvc.global_update.result import Accepted, Result, event_records, with_groups, with_node, with_resources
-from clussvc.global_update.updates import Proposal, Update
 from clussvc.migrations.configuration import lacks, level0
 from clussvc.model import settings
 from clussvc.model.config import Certificate, Config
@@ -35,7 +27,15 @@ from clussvc.model.reports import (
 from clussvc.model.resources.resource_type import TypeDeclaration, for_level, without_traits
 from clussvc.model.resources.traits import Capability
 from clussvc.nlb.balancers import has_balancer
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.state import updates
+from clussvc.state.apply import cluster, handlers
+from clussvc.state.apply.credentials.api_tokens import API_TOKENS_MAX
+from clussvc.state.apply.credentials.certificates import CERTIFICATES_MAX
+from clussvc.state.apply.resource_types import dropped_property_in_use, with_types
+from clussvc.state.autonomy.setting import REQUIRED
+from clussvc.state.resources.known_types import has_capability
+from clussvc.state.result import Accepted, Result, event_records, with_groups, with_node, with_resources
+from clussvc.state.updates import Proposal, Update
 
 Handler = Callable[[Config, Any], Result]
 Rule = Callable[[Config, Any, Handler], Result]

@@ -12,9 +12,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from clussvc.global_update import updates
-from clussvc.global_update.apply.constraints import enforce_constraints
-from clussvc.global_update.apply.entry import (
+from clussvc.migrations.configuration import lacks, old_rules
+from clussvc.migrations.configuration.level0 import LEVEL0_TYPES
+from clussvc.model.config import Config
+from clussvc.model.index import changed_keys
+from clussvc.model.levels import LEVEL_MIN
+from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.state import updates
+from clussvc.state.apply.constraints import enforce_constraints
+from clussvc.state.apply.entry import (
     Applied,
     apply,
     apply_update,
@@ -22,15 +28,9 @@ from clussvc.global_update.apply.entry import (
     cluster_exists,
     with_consequences,
 )
-from clussvc.global_update.format_versions import later_defaults
-from clussvc.global_update.result import Accepted, Result
-from clussvc.global_update.updates import Proposal, Update
-from clussvc.migrations.configuration import lacks, old_rules
-from clussvc.migrations.configuration.level0 import LEVEL0_TYPES
-from clussvc.model.config import Config
-from clussvc.model.index import changed_keys
-from clussvc.model.levels import LEVEL_MIN
-from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.state.format_versions import later_defaults
+from clussvc.state.result import Accepted, Result
+from clussvc.state.updates import Proposal, Update
 
 _TYPE_UPDATES = (updates.SetLevel, updates.RegisterType, updates.DeleteType, updates.SetTypeProperties)
 

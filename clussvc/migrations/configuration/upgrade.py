@@ -6,10 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.global_update.apply.entry import apply_update, bounded_records
-from clussvc.global_update.apply.operations import save_operation
-from clussvc.global_update.result import Accepted, with_resources
-from clussvc.global_update.updates import Proposal, SaveOperation, SetLevel
+from clussvc.api.engine.leftovers import abandoned_progress
 from clussvc.migrations.configuration.fence_fallbacks import keep_fallbacks
 from clussvc.migrations.configuration.old_rules import with_former_guarantee
 from clussvc.model.config import Config, Resource
@@ -19,7 +16,10 @@ from clussvc.model.operations import running
 from clussvc.model.records import Record
 from clussvc.model.resources.replicas import NOT_CAUGHT_UP, WalHistory
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.operations.leftovers import abandoned_progress
+from clussvc.state.apply.entry import apply_update, bounded_records
+from clussvc.state.apply.operations import save_operation
+from clussvc.state.result import Accepted, with_resources
+from clussvc.state.updates import Proposal, SaveOperation, SetLevel
 
 FORMER_NOT_CAUGHT_UP: Final = "has not caught up with the present leader"
 """NOT_CAUGHT_UP below level 2."""

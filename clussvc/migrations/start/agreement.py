@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 
 from clussvc.model.ids import NodeId
 from clussvc.model.tags import tagged
-from clussvc.quorum.majority import is_majority
+from clussvc.state.nodes.majority import is_majority
 
 
 class Ballot(NamedTuple):

@@ -9,15 +9,15 @@ from typing import Final
 
 import msgspec
 
-from clussvc import codec
 from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import read_stored_log
-from clussvc.global_update.updates import CreateCluster
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap
 from clussvc.setup.node_config import NodeConfig
+from clussvc.state.updates import CreateCluster
+from clussvc.system import codec
 
 CONVERSION_NAME: Final = "conversion"
 """A directory that exists from the first write of a conversion to its last."""

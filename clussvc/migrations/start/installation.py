@@ -10,13 +10,11 @@ import shutil
 import time
 from dataclasses import replace
 
-from clussvc import codec
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME, initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import compact_offline, initialize_offline
 from clussvc.diagnostics.history.states import gap_entries, gap_entry
-from clussvc.linux.files import write_atomically
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.migrations.start.detection import conversion_directory, has_earlier_database
 from clussvc.migrations.start.peers import State
@@ -24,9 +22,11 @@ from clussvc.migrations.start.stored_state import Replay, StoredNode
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.records import HistoryEntry, history_entries
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_bootstrap
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system import codec
+from clussvc.system.files import write_atomically
 
 
 def install(file: NodeConfig, bootstrap: Bootstrap, state: State, stored: StoredNode, replay: Replay) -> Bootstrap:

@@ -14,10 +14,9 @@ from typing import Final
 
 import structlog
 
-from clussvc import codec
-from clussvc.comms.stream_tcp import StreamCallbacks
-from clussvc.comms.wire import FrameKind
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
+from clussvc.consensus.transport.stream_tcp import StreamCallbacks
+from clussvc.consensus.transport.wire import FrameKind
 from clussvc.migrations.start.agreement import Ballot, Status
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -35,6 +34,7 @@ from clussvc.setup.bootstrap import Bootstrap
 from clussvc.setup.forced_start import ForceQuorumMessage
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.waiting import refuse_join, streams_before_start
+from clussvc.system import codec
 
 MESSAGE_BYTES_MAX: Final = 2 * CHUNK_BYTES
 _MESSAGES: Final = Status | GenerationNotice | StateChunk | ForceQuorumMessage

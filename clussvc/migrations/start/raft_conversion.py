@@ -6,11 +6,8 @@ import time
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc import codec
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import SNAPSHOT_BYTES_MAX, encode_snapshot
-from clussvc.global_update.apply.quorum.forced_quorum import with_new_log
-from clussvc.linux.files import write_atomically
 from clussvc.migrations.start.agreement import NO_BALLOT, Agreement, Ballot, Position, Status
 from clussvc.migrations.start.detection import conversion_directory
 from clussvc.migrations.start.peers import Peers, State, state_in
@@ -20,6 +17,9 @@ from clussvc.model.tags import tagged
 from clussvc.quorum.virtual_voter import split_members
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import RollbackDetector
+from clussvc.state.apply.quorum.forced_quorum import with_new_log
+from clussvc.system import codec
+from clussvc.system.files import write_atomically
 
 VOTE_NAME: Final = "vote"
 VOTE_BYTES_MAX: Final = 2 * SNAPSHOT_BYTES_MAX

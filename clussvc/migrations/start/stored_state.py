@@ -11,15 +11,11 @@ import shutil
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from clussvc import codec
-from clussvc.configdb.store import SqliteConfigStore
 from clussvc.consensus import lineage
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.stored_log import StoredLog, read_stored_log
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.global_update.apply.entry import Applied
-from clussvc.global_update.apply.replicas.outdated_history import await_positions
-from clussvc.global_update.updates import Proposal
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.migrations.dismissal import is_dismissal
@@ -29,9 +25,13 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.records import HistoryEntry, history_entries
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.setup.bootstrap import Bootstrap, read_database, read_initial_snapshot
 from clussvc.setup.node_config import NodeConfig
+from clussvc.state.apply.entry import Applied
+from clussvc.state.apply.replicas.outdated_history import await_positions
+from clussvc.state.updates import Proposal
+from clussvc.system import codec
 
 COPY_NAME: Final = "cluster.db-copy"
 """A directory in which a database of an earlier release is read, because opening it would add tables."""

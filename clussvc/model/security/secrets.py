@@ -1,6 +1,6 @@
 """Recognises secrets by the name of a property, and inside URLs, connection strings and command lines.
 
-:mod:`clussvc.global_update.secret_values` adds what types declare and users mark.
+:mod:`clussvc.state.secret_values` adds what types declare and users mark.
 :mod:`clussvc.model.security.redaction` removes secrets from messages.
 """
 

@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from clussvc.model.config import PING_TARGETS, Config, Group, Network, Node, Resource
+from clussvc.model.patching import settings as patching
 from clussvc.model.properties import find_property, kind_of
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
 from clussvc.model.user_input import channel_settings, notification
 from clussvc.model.user_input.spelling import closest_name
-from clussvc.patching.values import settings as patching
 
 PropertyOwner = Config | Node | Group | Network | Resource
 

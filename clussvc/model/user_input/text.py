@@ -2,7 +2,7 @@
 
 Names that differ only in Unicode composition, kind of space or invisible characters become equal, and no input can
 forge a line of output. Use this only at the product's boundaries (commands, remote administration, files). Unicode
-tables differ between Python versions, so the deterministic :func:`~clussvc.global_update.apply.entry.apply` must not
+tables differ between Python versions, so the deterministic :func:`~clussvc.state.apply.entry.apply` must not
 depend on them.
 """
 

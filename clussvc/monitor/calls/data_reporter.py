@@ -1,4 +1,4 @@
-"""Reports the data of a local replica for the comparison of :mod:`clussvc.replication.rules.comparison`.
+"""Reports the data of a local replica for the comparison of :mod:`clussvc.state.replication.comparison`.
 
 A replica without data stays in its start until there is a primary, so it is reported from there.
 """
@@ -10,15 +10,15 @@ import threading
 import time
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, DataReport, ReplicaView
 from clussvc.model.states import ResourceState
 from clussvc.monitor.resource_slot import ResourceSlot
-from clussvc.replication.replica_type import RebuildableType
-from clussvc.replication.rules.comparison import digest
-from clussvc.replication.sdk.switchover import SwitchoverLink
-from clussvc.resources.types.base import ResourceType, values_of
+from clussvc.plugin.replication.replica_type import RebuildableType
+from clussvc.plugin.replication.switchover import SwitchoverLink
+from clussvc.plugin.types.base import ResourceType, values_of
+from clussvc.state.replication.comparison import digest
+from clussvc.system.guarded import GuardedPath
 
 POLL_INTERVAL_MS: Final = 100
 ANSWERS_MAX: Final = 32

@@ -12,15 +12,15 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from clussvc.linux.net.tcp_sockets import idle_times_ms
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
-from clussvc.resources.sdk.property_bag import plain_text
-from clussvc.resources.types.signatures import has_parameters
+from clussvc.plugin.sdk.property_bag import plain_text
+from clussvc.plugin.sdk.signatures import has_parameters
+from clussvc.system.net.tcp_sockets import idle_times_ms
+from clussvc.system.syscalls import monotonic_ms
 
 if TYPE_CHECKING:
-    from clussvc.resources.types.base import Resource
+    from clussvc.plugin.types.base import Resource
 
 SERVED_WITHIN_MS: Final = 10_000
 """A server that has sent data to a client this recently is serving."""

@@ -9,7 +9,6 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.monitor.calls.workers import Call
 from clussvc.monitor.entry_points import (
@@ -20,7 +19,8 @@ from clussvc.monitor.entry_points import (
     retry_until_known,
 )
 from clussvc.monitor.resource_slot import ResourceSlot, TypeInstance
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.syscalls import monotonic_ms
 
 FINISH_MS: Final = 1_000
 """How long any start may continue. Most finish by then, and a new process has installed its signal handlers."""

@@ -11,8 +11,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, TypeVar
 
-from clussvc import masking
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.server_tls import ReplicationTls
@@ -27,10 +25,12 @@ from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.data_reporter import survey_data
 from clussvc.monitor.calls.takeover_check import TakeoverCheck
 from clussvc.monitor.resource_slot import ResourceSlot
-from clussvc.replication.replica_type import ReplicaType
-from clussvc.replication.sdk.switchover import SwitchoverLink
-from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.replication.replica_type import ReplicaType
+from clussvc.plugin.replication.switchover import SwitchoverLink
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.plugin.types.base import ResourceType
+from clussvc.system import masking
+from clussvc.system.syscalls import monotonic_ms
 
 CHECK_INTERVAL_MS: Final = 4_000
 RECHECK_INTERVAL_MS: Final = 1_000

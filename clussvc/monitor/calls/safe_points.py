@@ -12,8 +12,8 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Final, TypeVar
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.monitor.calls import bytecode
+from clussvc.system.syscalls import monotonic_ms
 
 T = TypeVar("T")
 

@@ -6,13 +6,13 @@ import contextlib
 from dataclasses import replace
 from typing import Final
 
-from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import ReplicaReport, ReplicaView
-from clussvc.replication.rules.takeover import REPLICA_UNREACHABLE, UNREACHABLE, Backlog, describe_backlog
-from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.signatures import has_parameters
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.plugin.sdk.signatures import has_parameters
+from clussvc.plugin.types.base import ResourceType
+from clussvc.state.replication.takeover import REPLICA_UNREACHABLE, UNREACHABLE, Backlog, describe_backlog
+from clussvc.system import masking
 
 INTERVAL_MS: Final = 4_000
 RETRY_MS: Final = 250

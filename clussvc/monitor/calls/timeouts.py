@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.resource_slot import ResourceSlot
+from clussvc.system.syscalls import monotonic_ms
 
 POLL_TIMEOUT_MS_MAX: Final = 30_000
 """Timeout of looks_alive, is_alive, open, close and event handlers, unless the pending timeout is shorter."""

@@ -4,7 +4,7 @@ Threads are created on demand and exit when idle. Terminations, event handlers a
 calls, including a clean offline, are throttled (:mod:`clussvc.monitor.calls.throttle`). A call that is no
 longer wanted is *aborted*: CallAborted is raised in its thread at the next safe point
 (:mod:`clussvc.monitor.calls.safe_points`), so it only cleans up, even if its current system call returns much later.
-Running calls are listed in :mod:`clussvc.monitor.calls.active_calls`.
+Running calls are listed in :mod:`clussvc.plugin.monitor_link.active_calls`.
 
 Release a lock with ``with``, or with a ``try`` directly after the ``acquire``. A system call and the record of it, such
 as closing a descriptor and forgetting its number, run together in ``without_abort``. A call that catches the exception
@@ -23,16 +23,16 @@ from enum import Enum, unique
 from types import FrameType
 from typing import Any, Final, TypeAlias
 
-from clussvc.linux.process.tree import children_of_thread, own_children
-from clussvc.linux.syscalls import monotonic_ms
-from clussvc.linux.thread_tracer import ThreadTracer
 from clussvc.model.ids import ResourceId
-from clussvc.monitor.calls.active_calls import ActiveCalls
 from clussvc.monitor.calls.safe_points import SafePoints, abortable, has_safe_points, without_abort
 from clussvc.monitor.calls.throttle import Throttle
 from clussvc.monitor.isolation import threads
-from clussvc.resources.sdk.errors import CallAborted as CallAborted
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.monitor_link.active_calls import ActiveCalls
+from clussvc.plugin.sdk.errors import CallAborted as CallAborted
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.process.tree import children_of_thread, own_children
+from clussvc.system.syscalls import monotonic_ms
+from clussvc.system.thread_tracer import ThreadTracer
 
 IDLE_S: Final = 30.0
 """An idle thread exits after this time."""

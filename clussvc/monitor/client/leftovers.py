@@ -12,15 +12,15 @@ from typing import Final
 
 import structlog
 
-from clussvc.linux.process.cgroups import ControlGroup, find_group, is_frozen_process
-from clussvc.linux.process.send_queues import stop_sending
-from clussvc.linux.process.tree import everything_of, kill_all, list_processes
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, monitor_directory
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.tags import ProcessTags
-from clussvc.resources.types.catalogue import built_in_type
+from clussvc.plugin.sdk.catalogue import built_in_type
+from clussvc.system.process.cgroups import ControlGroup, find_group, is_frozen_process
+from clussvc.system.process.send_queues import stop_sending
+from clussvc.system.process.tree import everything_of, kill_all, list_processes
 
 KILL_TIMEOUT_MS: Final = 100
 """How long to wait for killed processes. The successor starts only afterwards."""

@@ -15,8 +15,6 @@ from typing import Protocol
 
 import structlog
 
-from clussvc.linux.clock import boottime_lead_ms
-from clussvc.linux.process.cgroups import own_group
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import index_of
@@ -28,7 +26,9 @@ from clussvc.model.monitor_messages import (
     MonitorDied,
     MonitorReport,
 )
-from clussvc.monitor.client.connection import MonitorDescriptors
+from clussvc.plugin.monitor_link.connection import MonitorDescriptors
+from clussvc.system.clock import boottime_lead_ms
+from clussvc.system.process.cgroups import own_group
 
 log = structlog.get_logger()
 

@@ -11,13 +11,13 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux.process.pauses import Countdown
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.entry_points import TERMINATE_RETRY_WINDOW_MS, retry_until_known
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.monitor.resource_slot import TypeRegistry
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.process.pauses import Countdown
 
 RETRY_INTERVAL_S: Final = 1.0
 """Delay between attempts."""

@@ -22,10 +22,10 @@ import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from clussvc.linux.clock import SLOWEST_RATE
-from clussvc.linux.process.pauses import PauseMeter
-from clussvc.linux.syscalls import arm_boottime_timer, boottime_ms, make_boottime_timer
-from clussvc.monitor.failsafe.lease_shm import SharedLease
+from clussvc.plugin.monitor_link.lease_shm import SharedLease
+from clussvc.system.clock import SLOWEST_RATE
+from clussvc.system.process.pauses import PauseMeter
+from clussvc.system.syscalls import arm_boottime_timer, boottime_ms, make_boottime_timer
 
 
 class StartGate:

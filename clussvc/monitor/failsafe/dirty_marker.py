@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.process.procfs import boot_id
+from clussvc.system.files import replace_file
+from clussvc.system.process.procfs import boot_id
 
 _DEFAULT_DIRECTORY = "default"
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import sync_directory
+from clussvc.system.files import sync_directory
 
 FILE_NAME: Final = "self-fence"
 """The file in the monitor's directory. It holds the reason, and its modification time is that of the fencing."""

@@ -20,9 +20,9 @@ import time
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.syscalls import pidfd_open
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
+from clussvc.system.files import replace_file
+from clussvc.system.syscalls import pidfd_open
 
 SEND_DELAYS_S: Final = (0.0, 0.01, 0.04)
 """Delay before each transmission. It is repeated because datagrams may be lost."""

@@ -13,9 +13,9 @@ import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from clussvc.linux.process.pauses import TICK_MS, PauseMeter, Reading
-from clussvc.linux.syscalls import boottime_ms
 from clussvc.monitor.failsafe.deadman import raise_thread_priority
+from clussvc.system.process.pauses import TICK_MS, PauseMeter, Reading
+from clussvc.system.syscalls import boottime_ms
 
 NAMES_MAX = 10
 PRIORITY = 2

@@ -13,17 +13,17 @@ import threading
 from collections.abc import Callable, Collection
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import DeadmanFired, EverythingTerminated, MonitorReport, TerminateEverything
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.monitor.failsafe.deadman import LeaseExpiry, StartGate
-from clussvc.monitor.failsafe.lease_shm import SharedLease
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
 from clussvc.monitor.failsafe.terminator import Keep, Outcome, Terminator
 from clussvc.monitor.main_loop import MainLoop
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.priority import PriorityBoost
+from clussvc.plugin.monitor_link.lease_shm import SharedLease
+from clussvc.system.syscalls import monotonic_ms
 
 Survivors = tuple[ResourceId, ...]
 """Resources that could not be terminated."""

@@ -19,9 +19,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.pauses import Countdown
-from clussvc.linux.process.send_queues import stop_sending
-from clussvc.linux.process.tree import RESOURCE_MARKER, ProcessInfo, ProcessSelector, everything_of, kill_all, marker_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.states import ResourceState, StateChangeReason
@@ -37,10 +34,20 @@ from clussvc.monitor.failsafe.crash_cleanup import CLEANUP_TIMEOUT_MS, CrashClea
 from clussvc.monitor.failsafe.deadman import StartGate
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.process.cgroups import MonitorCgroups
-from clussvc.monitor.protocol import HUNG_STATUS
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.monitor.suspension.suspender import Suspender, Unit, goes_first
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.monitor_link.protocol import HUNG_STATUS
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.process.pauses import Countdown
+from clussvc.system.process.send_queues import stop_sending
+from clussvc.system.process.tree import (
+    RESOURCE_MARKER,
+    ProcessInfo,
+    ProcessSelector,
+    everything_of,
+    kill_all,
+    marker_of,
+)
 
 ABORTABLE: Final = frozenset({CallKind.OPEN, CallKind.ONLINE, CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
 INCREMENTAL_WAIT_MS: Final = 100

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from clussvc.linux.files import replace_file
 from clussvc.model.ids import ResourceId
+from clussvc.system.files import replace_file
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

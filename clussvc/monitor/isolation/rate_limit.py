@@ -6,7 +6,7 @@ import threading
 import time
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.system.syscalls import monotonic_ms
 
 BURST: Final = 1_000
 INTERVAL_MS: Final = 10

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from clussvc.model.ids import ResourceId
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.sdk.errors import describe_error
 
 MONITOR: Final = ResourceId("")
 """The owner of the threads that all resources share."""

@@ -6,8 +6,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from clussvc import masking
-from clussvc.linux.syscalls import monotonic_ms, wall_ms
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LineKind
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units
@@ -15,6 +13,8 @@ from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.secret_filter import SecretFilter, masked_message
 from clussvc.monitor.logs.spool import PipeReader, Spool
 from clussvc.monitor.logs.store import RECORD_OVERHEAD_BYTES, Line
+from clussvc.system import masking
+from clussvc.system.syscalls import monotonic_ms, wall_ms
 
 BYTES_PER_S: Final = 512 << 10
 BURST_BYTES: Final = 2 << 20

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import codecs
 
-from clussvc import masking
 from clussvc.model.security.mask import MASK
 from clussvc.model.security.value_search import LENGTH_MIN, masked_part
+from clussvc.system import masking
 
 
 class SecretFilter:

@@ -16,8 +16,8 @@ import time
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from clussvc.linux.syscalls import wall_ms
 from clussvc.monitor.isolation.threads import surviving
+from clussvc.system.syscalls import wall_ms
 
 WAITING_BYTES_MAX: Final = 2 << 20
 """Older output that has not been collected is dropped."""

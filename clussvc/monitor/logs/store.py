@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import BinaryIO, Final, NamedTuple, cast
 from urllib.parse import quote, unquote
 
-from clussvc.linux.line_files import lines_backwards, lines_from
 from clussvc.model.ids import ResourceId
 from clussvc.model.service_log.resource_logs import LineKind, LogEntry
+from clussvc.system.line_files import lines_backwards, lines_from
 
 FILE_BYTES_MAX: Final = 4 << 20
 NODE_BYTES_MAX: Final = 256 << 20

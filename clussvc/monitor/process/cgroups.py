@@ -36,8 +36,14 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, unquote
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.process.cgroups import (
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.monitor.isolation.threads import MONITOR, assign, surviving
+from clussvc.monitor.process.escaped_pids import EscapedPids
+from clussvc.monitor.process.tags import ProcessTags
+from clussvc.monitor.suspension.held_sockets import HeldSockets
+from clussvc.system.files import replace_file
+from clussvc.system.process.cgroups import (
     MONITORS_UNIT_PREFIX,
     NO_FREEZER,
     SERVICE_LEAF,
@@ -45,17 +51,11 @@ from clussvc.linux.process.cgroups import (
     find_group,
     own_group,
 )
-from clussvc.linux.process.exiting import ExitingProcesses
-from clussvc.linux.process.limits import V1_PREFIX_FILE, Limits, remove_v1_groups
-from clussvc.linux.process.procfs import cgroup_of
-from clussvc.linux.process.send_queues import list_queues, queues_of
-from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, ProcessInfo, marker_of
-from clussvc.model.errors import ClusterError
-from clussvc.model.ids import ResourceId
-from clussvc.monitor.isolation.threads import MONITOR, assign, surviving
-from clussvc.monitor.process.escaped_pids import EscapedPids
-from clussvc.monitor.process.tags import ProcessTags
-from clussvc.monitor.suspension.held_sockets import HeldSockets
+from clussvc.system.process.exiting import ExitingProcesses
+from clussvc.system.process.limits import V1_PREFIX_FILE, Limits, remove_v1_groups
+from clussvc.system.process.procfs import cgroup_of
+from clussvc.system.process.send_queues import list_queues, queues_of
+from clussvc.system.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, ProcessInfo, marker_of
 
 SORT_AFTER_S: Final = 0.05
 """Delay before sorting. Most commands have exited by then and need not be moved."""

@@ -11,9 +11,9 @@ import contextlib
 from collections.abc import Iterable
 from pathlib import Path
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.process.procfs import boot_id
-from clussvc.linux.process.tree import started_at
+from clussvc.system.files import replace_file
+from clussvc.system.process.procfs import boot_id
+from clussvc.system.process.tree import started_at
 
 
 class EscapedPids:

@@ -19,8 +19,8 @@ import threading
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.process.tree import children_of_thread
 from clussvc.monitor.process.audit_hooks import hook_for
+from clussvc.system.process.tree import children_of_thread
 
 _WNOTHREAD: Final = 0x20000000
 """Wait only for children of the calling thread."""

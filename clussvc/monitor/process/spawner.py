@@ -24,16 +24,16 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import IO, Any, Final, TypeAlias
 
-from clussvc.linux.clock import POLL_MS_MAX
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.process.launch import Launch
-from clussvc.linux.process.run_as import RunAs, owner_ids
-from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.process.tags import ProcessTags
-from clussvc.resources.sdk.errors import describe_error
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.system.clock import POLL_MS_MAX
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.process.launch import Launch
+from clussvc.system.process.run_as import RunAs, owner_ids
+from clussvc.system.syscalls import pidfd_open, private_host_name
 
 _SETPRIV: Final = shutil.which("setpriv")
 

@@ -18,8 +18,8 @@ from __future__ import annotations
 import threading
 from typing import Final
 
-from clussvc.linux.syscalls import get_timer_slack, set_timer_slack
 from clussvc.model.ids import ResourceId
+from clussvc.system.syscalls import get_timer_slack, set_timer_slack
 
 TAGS_MAX: Final = 20_000
 """Maximum number of tags. An additional 20 us of slack delays nothing."""

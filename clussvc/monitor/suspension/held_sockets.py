@@ -7,8 +7,8 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from clussvc.linux.process.send_queues import SendFilter, SendQueue, destroy
 from clussvc.model.ids import ResourceId
+from clussvc.system.process.send_queues import SendFilter, SendQueue, destroy
 
 
 class HeldSockets:

@@ -7,7 +7,6 @@ import threading
 from collections.abc import Callable
 from functools import partial
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.monitor.calls.timeouts import NEVER_MS, short_timeout_ms
@@ -17,7 +16,8 @@ from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.monitor.state_table import StateTable
 from clussvc.monitor.suspension.suspender import has_entry_point
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.types.base import ResourceType
+from clussvc.system.syscalls import monotonic_ms
 
 
 class Resumer:

@@ -17,11 +17,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.exiting import FLAGS_AND_MOUNT, is_buffered_writer
-from clussvc.linux.process.tree import command_name
-from clussvc.linux.storage.file_locks import duplicate_descriptor
-from clussvc.linux.storage.mounts import SHARED_FILE_SYSTEMS, mounts
 from clussvc.model.errors import ClusterError
+from clussvc.system.process.exiting import FLAGS_AND_MOUNT, is_buffered_writer
+from clussvc.system.process.tree import command_name
+from clussvc.system.storage.file_locks import duplicate_descriptor
+from clussvc.system.storage.mounts import SHARED_FILE_SYSTEMS, mounts
 
 _WRITE_LOCK: Final = re.compile(r"^lock:.* WRITE ", re.MULTILINE)
 _SHARED_MAPPING: Final = re.compile(r"^\S+ .w.s \S+ ([0-9a-f]+):([0-9a-f]+) \d+ +(.*)$", re.MULTILINE)

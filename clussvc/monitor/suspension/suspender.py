@@ -1,6 +1,6 @@
 """Suspender: makes the resources of settled groups harmless within a deadline, as part of a terminate-all.
 
-:mod:`clussvc.resources.types.base` lists the steps. Each unit (:mod:`.selection`) goes through them at its own pace, so
+:mod:`clussvc.plugin.types.base` lists the steps. Each unit (:mod:`.selection`) goes through them at its own pace, so
 one that hangs delays no other. The calling thread drives all units and never waits for a type: entry points run in
 workers, and are aborted at the deadline. A unit that fails stays as it is, partly frozen, and the caller terminates it.
 """
@@ -14,19 +14,19 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from clussvc.linux.process.cgroups import ControlGroup, is_frozen_process
-from clussvc.linux.process.procfs import cgroup_of, describe_state
-from clussvc.linux.process.tree import ProcessSelector, command_name, list_processes
-from clussvc.linux.syscalls import boottime_ms, monotonic_ms
-from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.resource_slot import ResourceSlot, Suspension
 from clussvc.monitor.suspension.selection import is_wanted, obstacle_of, units_of
 from clussvc.monitor.suspension.shared_files import flush_shared_files, shared_mounts
-from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.sdk.errors import describe_error
+from clussvc.plugin.types.base import ResourceType
+from clussvc.system.process.cgroups import ControlGroup, is_frozen_process
+from clussvc.system.process.procfs import cgroup_of, describe_state
+from clussvc.system.process.tree import ProcessSelector, command_name, list_processes
+from clussvc.system.syscalls import boottime_ms, monotonic_ms
+from clussvc.system.timed_queue import TimedQueue
 
 FREEZE_POLL_S: Final = 0.001
 """Interval at which the kernel's confirmation of a freeze is checked."""

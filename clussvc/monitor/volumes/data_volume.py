@@ -17,20 +17,20 @@ from typing import Final
 
 import msgspec
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.storage.mounts import mount_over
 from clussvc.model.messages import encodable
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.monitor.volumes.required_mounts import await_volume
-from clussvc.replication.replica_type import RebuildableType
-from clussvc.replication.rules.takeover import KEPT_DATA
-from clussvc.replication.sdk.kept_data import KeptData, has_lost_commits
-from clussvc.replication.sdk.rebuild_mark import rebuild_mark
-from clussvc.resources.types.base import update_warning, values_of
+from clussvc.plugin.replication.kept_data import KeptData, has_lost_commits
+from clussvc.plugin.replication.rebuild_mark import rebuild_mark
+from clussvc.plugin.replication.replica_type import RebuildableType
+from clussvc.plugin.types.base import update_warning, values_of
+from clussvc.state.replication.takeover import KEPT_DATA
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.storage.mounts import mount_over
 
 WATCH_INTERVAL_S: Final = 2.0
 MEASURE_INTERVAL_S: Final = 600.0

@@ -6,12 +6,12 @@ import contextlib
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.storage.mounts import mount_problems
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.monitor.handle import ResourceHandle
 from clussvc.monitor.resource_slot import ResourceSlot
-from clussvc.replication.rules.takeover import MOUNT_MISSING
+from clussvc.state.replication.takeover import MOUNT_MISSING
+from clussvc.system.storage.mounts import mount_problems
 
 WAIT_MS: Final = 15_000
 """How long one start waits, if its failure could take the group to another node."""

@@ -13,11 +13,11 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec, ResourceSpec
 from clussvc.model.resources.resource_type import PropertyInfo, complete_private, declaration_problem
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_check, call_ready
 from clussvc.plugin.testing.harness import Harness
-from clussvc.resources.sdk.validation import call_check, call_ready
-from clussvc.resources.type_info import check_private
-from clussvc.resources.types.base import ResourceType, is_built_in
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.types.base import ResourceType, is_built_in
+from clussvc.plugin.types.type_info import check_private
 
 Values = Mapping[str, PropertyValue]
 

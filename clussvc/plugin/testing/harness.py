@@ -10,7 +10,6 @@ from typing import Final
 
 import pytest
 
-from clussvc.linux.process.tree import RESOURCE_MARKER, RUN_MARKER, ProcessSelector, kill_all, living, tree_of
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
@@ -25,8 +24,9 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.service.resource_types.standalone_monitor import COMMAND, StandaloneMonitor
+from clussvc.plugin.monitor_link.standalone_monitor import COMMAND, StandaloneMonitor
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.system.process.tree import RESOURCE_MARKER, RUN_MARKER, ProcessSelector, kill_all, living, tree_of
 
 TIMEOUT_MS: Final = 60_000
 """The limit of every start, stop and wait. It is generous, because test machines are often busy."""

@@ -1,1 +1,1 @@
-"""Quorum disk log and disk ownership, without I/O. The device adapters are in ``clussvc.quorum.devices``."""
+"""Quorum disk log and disk ownership, without I/O. The device adapters are in ``clussvc.consensus.devices``."""

@@ -8,11 +8,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from clussvc.global_update.updates import SetNodeAttributes
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import ATTRIBUTES_MAX, attribute_problem, attributes_of
-from clussvc.ports import ClusterAccess
+from clussvc.state.updates import SetNodeAttributes
 
 UNDECIDED: Final = frozenset({"no-quorum", "outcome-unknown"})
 """The codes of refusals after which a write is worth repeating."""

@@ -25,7 +25,7 @@ from typing import Final
 
 import msgspec
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import encodable
@@ -33,10 +33,10 @@ from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from clussvc.model.view import LiveView
-from clussvc.ports import ClusterAccess
-from clussvc.resources.sdk.sockets.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
+from clussvc.plugin.sdk.sockets.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
 from clussvc.service.agents.attribute_writer import UNDECIDED, AttributeWriter
 from clussvc.service.agents.status import active_resources, clone_state, status_xml, switchover_view
+from clussvc.system.syscalls import monotonic_ms
 
 Reply = tuple[int, str]
 

@@ -1,6 +1,6 @@
 """Unix socket in the run directory, on which the service answers OCF agents. Only the service's user may connect.
 
-:mod:`clussvc.resources.sdk.sockets.service_client` describes the framing.
+:mod:`clussvc.plugin.sdk.sockets.service_client` describes the framing.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ import threading
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.errors import ClusterError
-from clussvc.ports import ClusterAccess
-from clussvc.resources.sdk.sockets.service_client import DEFERRED_DIRECTORY, INVALID, RETRY_S, SOCKET_NAME, TIMEOUT_S
+from clussvc.plugin.sdk.sockets.service_client import DEFERRED_DIRECTORY, INVALID, RETRY_S, SOCKET_NAME, TIMEOUT_S
 from clussvc.service.agents.attribute_writer import AttributeWriter
 from clussvc.service.agents.requests import AgentRequests
+from clussvc.system.syscalls import monotonic_ms
 
 CONNECTIONS_MAX: Final = 512
 """Further clients are disconnected, and try again. Each instance that receives notifications holds one connection."""

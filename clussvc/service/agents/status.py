@@ -9,7 +9,6 @@ from html import escape
 
 import msgspec
 
-from clussvc.global_update.instances import primary_resource_of, resource_instances
 from clussvc.groups.promotion import is_candidate
 from clussvc.groups.switchover import primary_view, replica_view
 from clussvc.groups.takeover import with_test
@@ -20,6 +19,7 @@ from clussvc.model.resources.ocf_agents import INSTANCE
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LiveView
+from clussvc.state.instances import primary_resource_of, resource_instances
 
 
 def clone_state(config: Config, local: NodeId, clone: ResourceId) -> CloneState:

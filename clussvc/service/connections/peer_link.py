@@ -11,9 +11,9 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
+from clussvc.groups.connections.replication import ACCEPTED, Address, messages
+from clussvc.groups.connections.tracker import Offer
 from clussvc.model.errors import ClusterError
-from clussvc.resource_manager.connections.replication import ACCEPTED, Address, messages
-from clussvc.resource_manager.connections.tracker import Offer
 
 CHECK_S: Final = 3.0
 """The interval of empty messages, which detect a peer that has lost its copy."""

@@ -16,18 +16,18 @@ from typing import Final
 
 import structlog
 
+from clussvc.groups.connections.replication import Address, ReceivedLists
+from clussvc.groups.connections.table import BUCKETS, ENTRY_BYTES, Table
+from clussvc.groups.connections.tracker import CONNECTIONS_MAX, EARLY_ROUNDS, Offer, Tracker
 from clussvc.groups.tracked_addresses import tracked_addresses
-from clussvc.linux.net import rtnetlink, tcp_sockets, tickle
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
 from clussvc.model.resources.connection_counts import ConnectionCounts
-from clussvc.resource_manager.connections.replication import Address, ReceivedLists
-from clussvc.resource_manager.connections.settings import resets_connections
-from clussvc.resource_manager.connections.table import BUCKETS, ENTRY_BYTES, Table
-from clussvc.resource_manager.connections.tracker import CONNECTIONS_MAX, EARLY_ROUNDS, Offer, Tracker
 from clussvc.service.connections.peer_link import Channel, PeerLink
+from clussvc.state.resources.connection_resets import resets_connections
+from clussvc.system.net import rtnetlink, tcp_sockets, tickle
+from clussvc.system.syscalls import monotonic_ms
 
 POLL_MS: Final = 200
 """How often the owner checks for new connections. A younger connection may be missed in a crash."""

@@ -21,10 +21,10 @@ from typing import Final
 
 import structlog
 
-from clussvc.comms.authority import VALID_DAYS, Authority, KeyPair, certificates_in, expiry_of, today
-from clussvc.linux.files import write_atomically
+from clussvc.consensus.transport.authority import VALID_DAYS, Authority, KeyPair, certificates_in, expiry_of, today
 from clussvc.model.errors import ClusterError
 from clussvc.service.pki.console_certificate import console_certificate_problem
+from clussvc.system.files import write_atomically
 
 RENEW_BELOW: Final = datetime.timedelta(days=VALID_DAYS // 3)
 """Remaining validity below which a certificate is renewed. It is more than three years, which leaves time to find

@@ -5,9 +5,9 @@ from __future__ import annotations
 import datetime
 from typing import Final
 
-from clussvc.comms.authority import expiry_of
-from clussvc.linux.guarded import GuardedPath
+from clussvc.consensus.transport.authority import expiry_of
 from clussvc.model.errors import ClusterError
+from clussvc.system.guarded import GuardedPath
 
 WARN_BELOW: Final = datetime.timedelta(days=14)
 """ACME clients renew earlier than this."""

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
+from clussvc.admin.access import Clock, ClusterAccess
 from clussvc.admin.own_certificate import key_of
-from clussvc.comms.authority import Authority, fingerprint
-from clussvc.comms.join_token import ParsedJoinToken, make_token, new_secret, secret_sha256
-from clussvc.comms.key_ring import KeyRing
-from clussvc.global_update.updates import AddJoinToken
+from clussvc.consensus.transport.authority import Authority, fingerprint
+from clussvc.consensus.transport.join_token import ParsedJoinToken, make_token, new_secret, secret_sha256
+from clussvc.consensus.transport.key_ring import KeyRing
 from clussvc.model.reports import Report
 from clussvc.model.security.certificate_expiry import issue_time_ms
-from clussvc.ports import Clock, ClusterAccess
+from clussvc.state.updates import AddJoinToken
 
 JOIN_CONTACTS_MAX = 8
 """Maximum number of member addresses in a token."""

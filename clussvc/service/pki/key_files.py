@@ -5,8 +5,8 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
-from clussvc.comms.authority import Authority, KeyPair
-from clussvc.comms.key_ring import member_contexts
+from clussvc.consensus.transport.authority import Authority, KeyPair
+from clussvc.consensus.transport.key_ring import member_contexts
 from clussvc.model.errors import ClusterError
 
 

@@ -9,11 +9,11 @@ from typing import Any, Final
 
 import structlog
 
-from clussvc.comms.key_ring import KeyRing
-from clussvc.linux.files import finish_change
-from clussvc.membership.key_rotation import STEPS
+from clussvc.consensus.transport.key_ring import KeyRing
 from clussvc.model.errors import ClusterError
+from clussvc.quorum.membership.key_rotation import STEPS
 from clussvc.setup.node_config import NodeConfig
+from clussvc.system.files import finish_change
 
 UNFINISHED: Final = "a key rotation is not finished; 'cluster certificate rotate-keys' completes it"
 

@@ -19,10 +19,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from clussvc.comms.authority import VALID_DAYS, VALID_FROM, host_name, key_usage, today
-from clussvc.comms.key_ring import SECRET_BYTES, KeyRing
+from clussvc.consensus.transport.authority import VALID_DAYS, VALID_FROM, host_name, key_usage, today
+from clussvc.consensus.transport.key_ring import SECRET_BYTES, KeyRing
 from clussvc.model.resources.server_tls import ServerIdentity
-from clussvc.replication.sdk.certificates import ServerCertificate
+from clussvc.plugin.types.certificates import ServerCertificate
 
 LINKS_MAX: Final = 5
 """The number of key rotations that a client's copy of the authority survives."""

@@ -7,15 +7,15 @@ import time
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc import codec
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups.config_checks import check_on
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark, split_remarks
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.known_types import check_private, find_type
 from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.state.resources.known_types import check_private, find_type
+from clussvc.system import codec
 
 TOPIC: Final = "check config"
 VALIDATE_TIMEOUT_S: Final = 6.0

@@ -11,11 +11,11 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.syscalls import boottime_s
 from clussvc.model.config import Node
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.figures import FIGURES_AGE_MAX_MS, FIGURES_TOPIC, ClusterFigures
-from clussvc.resources.sdk.figures import Published, local_figures
+from clussvc.plugin.metrics import Published, local_figures
+from clussvc.system.syscalls import boottime_s
 
 REUSE_S: Final = 1.0
 """The shortest time between two queries of another node."""

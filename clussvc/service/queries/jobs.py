@@ -1,6 +1,6 @@
 """The node query ``job``: start a job of a package on this node, or report its state.
 
-See :mod:`clussvc.resources.sdk.jobs`. The state is in files, so it survives a restart of the service.
+See :mod:`clussvc.plugin.jobs`. The state is in files, so it survives a restart of the service.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.process.tree import started_at
-from clussvc.ports import ClusterAccess
+from clussvc.admin.access import ClusterAccess
 from clussvc.service.queries import held_passwords
+from clussvc.system.process.tree import started_at
 
 KEPT_S: Final = 3_600
 """How long the outcome of a job remains available."""

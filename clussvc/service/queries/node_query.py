@@ -10,20 +10,20 @@
   keys       see :mod:`clussvc.service.pki.key_rotation`
   restart    see :mod:`clussvc.service.hot_restart`
   self-fence see :mod:`clussvc.service.self_fencing.manager`
-  patch      see :mod:`clussvc.patching.node.jobs`
+  patch      see :mod:`clussvc.rollouts.patching.node.jobs`
   samples    see :mod:`clussvc.service.workers.sampler`
   figures    see :mod:`clussvc.service.queries.figures`
   metrics    the ``samples`` that resources have published
   clock      only ``ahead_ms``
   sessions   the console ``sessions``, or those that were closed because their id or name is ``end``
-  nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.nlb.host.claim_relay`
+  nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.resources.types.nlb.host.claim_relay`
   listen     the ``ports`` on which the node echoes, for a while, datagrams that begin with ``word``
   ways       test results for the network paths (``ways``) to the nodes that are ``listening``
   ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints; a resource
              that runs on the node is checked only if it is listed in ``restarting``
   check ...  see :mod:`clussvc.service.queries.config_checks`
-  check-now  see :mod:`clussvc.resources.sdk.sockets.check_socket`
-  command    see :mod:`clussvc.deployment.node.launcher`
+  check-now  see :mod:`clussvc.plugin.sdk.sockets.check_socket`
+  command    see :mod:`clussvc.rollouts.deployment.node.launcher`
   paths      which of the ``paths`` exist, and why they cannot be checkpointed
   probe      see :mod:`clussvc.service.queries.probes`
   suspension see :mod:`clussvc.service.queries.suspension`
@@ -49,14 +49,29 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any, Final
 
-from clussvc import codec
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.handlers.package import DISK_CHECK_TOPIC, JOB_TOPIC
+from clussvc.api.engine.typed_state import from_json
 from clussvc.api.requests import plain
-from clussvc.comms.net_probe import probe_paths, start_echo
-from clussvc.comms.request import query_member
-from clussvc.comms.wire import FrameKind
-from clussvc.compat.details import reports_waiting
-from clussvc.deployment.handler.node_queries import (
+from clussvc.consensus.transport.net_probe import probe_paths, start_echo
+from clussvc.consensus.transport.request import query_member
+from clussvc.consensus.transport.wire import FrameKind
+from clussvc.diagnostics.observed import was_stopped
+from clussvc.diagnostics.validate.network_paths import paths_from
+from clussvc.groups.providers import host_mounts, readiness_values
+from clussvc.model.config import Node, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.records import GAP
+from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
+from clussvc.model.resources.probes import PROBE_TOPIC
+from clussvc.model.sentences.details import reports_waiting
+from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
+from clussvc.model.states import ResourceState
+from clussvc.model.view import Channel
+from clussvc.monitor.displaced_files import former_checkpoints
+from clussvc.monitor.fencing.armed_record import read_armed
+from clussvc.quorum.membership.links.description import describe_faults
+from clussvc.rollouts.deployment.handler.node_queries import (
     CHECK_NOW,
     PREFLIGHT,
     CheckAnswer,
@@ -64,34 +79,6 @@ from clussvc.deployment.handler.node_queries import (
     PreflightAnswer,
     PreflightQuestion,
 )
-from clussvc.diagnostics.observed import was_stopped
-from clussvc.diagnostics.validate.network_paths import paths_from
-from clussvc.eventlog.reading import read_log
-from clussvc.fencing.armed_record import read_armed
-from clussvc.groups.providers import host_mounts, readiness_values
-from clussvc.linux import archives
-from clussvc.linux.net.link_timers import link_timer_facts
-from clussvc.linux.process.installation import releases
-from clussvc.linux.process.procfs import stat_fields
-from clussvc.linux.storage.mounts import mount_problems
-from clussvc.linux.storage.multipath.gate import path_problems
-from clussvc.linux.storage.reserved_disks import reports_reservations
-from clussvc.linux.syscalls import boottime_s, wall_ms
-from clussvc.membership.connectivity import reported_interface
-from clussvc.membership.links.description import describe_faults
-from clussvc.model.config import Node, Resource
-from clussvc.model.errors import ClusterError
-from clussvc.model.records import GAP
-from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
-from clussvc.model.resources.probes import PROBE_TOPIC
-from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
-from clussvc.model.states import ResourceState
-from clussvc.model.view import Channel
-from clussvc.monitor.displaced_files import former_checkpoints
-from clussvc.operations.typed_state import from_json
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.alternatives import idle_if_owned
-from clussvc.resource_manager.checkpoints import FORMER_TOPIC, PATHS_TOPIC
 from clussvc.service.agents.installed import answer_agents
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
@@ -102,6 +89,18 @@ from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.survey import inventory
+from clussvc.state.nodes.connectivity import reported_interface
+from clussvc.state.resources.alternatives import idle_if_owned
+from clussvc.state.resources.checkpoints import FORMER_TOPIC, PATHS_TOPIC
+from clussvc.system import archives, codec
+from clussvc.system.net.link_timers import link_timer_facts
+from clussvc.system.process.installation import releases
+from clussvc.system.process.procfs import stat_fields
+from clussvc.system.service_log.reading import read_log
+from clussvc.system.storage.mounts import mount_problems
+from clussvc.system.storage.multipath.gate import path_problems
+from clussvc.system.storage.reserved_disks import reports_reservations
+from clussvc.system.syscalls import boottime_s, wall_ms
 
 CONCURRENT_MAX: Final = 4
 """Maximum number of queries that a node answers at once. It sends queries to four times as many nodes at once."""
@@ -366,13 +365,13 @@ class NodeQueries:
         )
 
     def _check_now(self, question: CheckQuestion) -> CheckAnswer:
-        from clussvc.resources.sdk.sockets.check_socket import check_now
+        from clussvc.plugin.sdk.sockets.check_socket import check_now
 
         own = question.resources[self._access.config().node_name(self._access.node_id())]
         return from_json(CheckAnswer, check_now(self._node_config.run, own, question.ticket))
 
     def _command(self, question: Payload) -> Payload:
-        from clussvc.deployment.node.launcher import answer_command
+        from clussvc.rollouts.deployment.node.launcher import answer_command
 
         return answer_command(self._access, self._node_config.run, question)
 

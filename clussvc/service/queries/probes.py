@@ -9,22 +9,22 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote
 
-from clussvc import codec
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.probes import is_second_copy
 from clussvc.groups.probing import managed_on
-from clussvc.linux.host import pacemaker
 from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.calls import call_for_each
-from clussvc.resources.sdk.probing import can_probe, run_probes
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type, is_built_in_name
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_type, is_built_in_name
+from clussvc.plugin.sdk.probing import can_probe, run_probes
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.second_copies import CopyDetector, SecondCopyWatch
 from clussvc.setup.leftovers import update_guards
 from clussvc.setup.node_config import NodeConfig
+from clussvc.state.hooks.calls import call_for_each
+from clussvc.system import codec
+from clussvc.system.host import pacemaker
 
 _MANAGED: Final = Activity(text="the cluster runs it", evidence=Evidence.SKIPPED)
 

@@ -19,23 +19,23 @@ from collections.abc import Callable, Mapping
 from contextlib import closing
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc import codec
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.storage.disks import OVERLAPS_TOPIC
+from clussvc.consensus.devices.file_share_witness import FileShareWitness, WitnessWriter
+from clussvc.consensus.devices.witness_access import measure_decision_ms, open_witness
 from clussvc.consensus.disk.device_worker import check_identity
-from clussvc.linux.storage.disk_names import DiskNames
-from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.voting.witness import Witness
-from clussvc.ports import ClusterAccess
-from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
-from clussvc.quorum.devices.witness_access import measure_decision_ms, open_witness
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
+from clussvc.system import codec
+from clussvc.system.storage.disk_names import DiskNames
+from clussvc.system.threads import in_thread
 
 if TYPE_CHECKING:
-    from clussvc.quorum.devices.stores.witness import StoreWitness
+    from clussvc.consensus.devices.stores.witness import StoreWitness
 
 STORAGE_TIMEOUT_S: Final = 3.0
 """Timeout of a storage check. Storage that takes longer counts as unreachable."""

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups.networks import properties_on_node
-from clussvc.linux.process.cgroups import freezer_problem
-from clussvc.ports import ClusterAccess
 from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.system.process.cgroups import freezer_problem
 
 
 def answer_suspension(access: ClusterAccess, inspector: TypeInspector, question: Mapping[str, Any]) -> dict[str, Any]:

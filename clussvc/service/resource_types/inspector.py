@@ -18,8 +18,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc import codec
-from clussvc.linux.process.procfs import run_delay_s
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -27,12 +25,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.security.redaction import Redactor
-from clussvc.resource_manager.hooks.calls import Answer, HookCall, NoAnswer, visible_part
-from clussvc.resource_manager.known_types import type_of
-from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
-from clussvc.resources.sdk.validation import code_of, suspension_summary
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import (
+from clussvc.plugin.sdk.catalogue import (
     BrokenType,
     PackageType,
     TypeCatalogue,
@@ -41,10 +34,17 @@ from clussvc.resources.types.catalogue import (
     is_built_in_name,
     package_points,
 )
-from clussvc.resources.types.config_check import ConfigCheck, has_checker, timeout_of
-from clussvc.resources.types.hook_runner import run_hook
+from clussvc.plugin.sdk.hook_runner import run_hook
+from clussvc.plugin.sdk.probing import LIMIT_S as PROBE_LIMIT_S
+from clussvc.plugin.sdk.validation import code_of, suspension_summary
+from clussvc.plugin.types.base import ResourceType
+from clussvc.plugin.types.config_check import ConfigCheck, has_checker, timeout_of
 from clussvc.service.resource_types.packages import Inventory, Packages, Stamp, installation_stamp
 from clussvc.setup.leftovers import guard_request
+from clussvc.state.hooks.calls import Answer, HookCall, NoAnswer, visible_part
+from clussvc.state.resources.known_types import type_of
+from clussvc.system import codec
+from clussvc.system.process.procfs import run_delay_s
 
 REPLY_TIMEOUT_S: Final = 10.0
 """Timeout of one request, which covers starting the interpreter, importing a package and running a check."""

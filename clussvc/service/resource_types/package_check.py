@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from clussvc.admin.packages import discovery
 from clussvc.model.problems import Health, Problem
-from clussvc.packages import discovery
 
 
 def package_problems(node_name: str) -> list[Problem]:
@@ -12,7 +12,7 @@ def package_problems(node_name: str) -> list[Problem]:
         word: f"The command name of the package {package} is taken or invalid" for word, package in discovery.ignored()
     }
     for manifest in discovery.installed(fresh=True):
-        from clussvc.packages import guard
+        from clussvc.admin.packages import guard
 
         faults[manifest.word] = guard.try_import("cluster_cli.package_check", manifest.word)
     return [

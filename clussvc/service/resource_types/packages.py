@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import TypeFault
-from clussvc.resources.types.catalogue import PackageType
+from clussvc.plugin.sdk.catalogue import PackageType
 
 Stamp = tuple[int, ...]
 

@@ -10,11 +10,11 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import index_of
 from clussvc.model.problems import Problem
-from clussvc.resource_manager.hooks.calls import CallHook, visible_part
-from clussvc.resource_manager.hooks.problems import HOOK_FAILED, type_problems
-from clussvc.resources.types.catalogue import TypeCatalogue, defines, is_built_in_name
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, defines, is_built_in_name
 from clussvc.service.resource_types.package_check import package_problems
 from clussvc.service.resource_types.packages import Packages, Stamp
+from clussvc.state.hooks.calls import CallHook, visible_part
+from clussvc.state.hooks.problems import HOOK_FAILED, type_problems
 
 PAUSE_S: Final = 1.0
 """Delay between a change and the call of the packages' hooks, so that a burst of changes is examined once."""

@@ -13,9 +13,7 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.updates import ReportUnready, Update
 from clussvc.groups.providers import host_mounts, readiness_values
-from clussvc.linux.storage.mounts import mount_problems
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -23,7 +21,9 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.alternatives import idle_if_owned
+from clussvc.state.resources.alternatives import idle_if_owned
+from clussvc.state.updates import ReportUnready, Update
+from clussvc.system.storage.mounts import mount_problems
 
 ROUND_S: Final = 300.0
 """Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""

@@ -15,7 +15,6 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.updates import RegisterType, ReportMissingTypes, Update
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -23,8 +22,9 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, adds_traits, for_level
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.type_versions import version_conflict
 from clussvc.service.resource_types.packages import Stamp, installation_stamp
+from clussvc.state.resources.type_versions import version_conflict
+from clussvc.state.updates import RegisterType, ReportMissingTypes, Update
 
 RETRY_INTERVAL_S: Final = 2.0
 """Delay after a proposal has failed, as during an election."""

@@ -17,17 +17,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import read_or_empty
-from clussvc.linux.process.cgroups import ControlGroup, freezer_problem
-from clussvc.linux.process.tree import (
-    RESOURCE_MARKER,
-    RUN_MARKER,
-    descendants,
-    kill_all,
-    list_processes,
-    living,
-    tree_of,
-)
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId
 from clussvc.model.monitor_messages import (
@@ -49,9 +38,20 @@ from clussvc.model.settings import PROFILES
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.store import StoredLog, store_directory
-from clussvc.resources.sdk.validation import TRIAL_ID, call_check, call_ready, call_suspension_obstacle
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.service.resource_types.standalone_monitor import StandaloneMonitor
+from clussvc.plugin.monitor_link.standalone_monitor import StandaloneMonitor
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import TRIAL_ID, call_check, call_ready, call_suspension_obstacle
+from clussvc.system.files import read_or_empty
+from clussvc.system.process.cgroups import ControlGroup, freezer_problem
+from clussvc.system.process.tree import (
+    RESOURCE_MARKER,
+    RUN_MARKER,
+    descendants,
+    kill_all,
+    list_processes,
+    living,
+    tree_of,
+)
 
 PENDING_MS: Final = 60_000
 POLLS_S: Final = 3.0

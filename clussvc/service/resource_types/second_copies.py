@@ -12,13 +12,13 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.updates import ReportSecondCopies, Update
 from clussvc.groups import probing
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.reports import Report
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
+from clussvc.state.updates import ReportSecondCopies, Update
 
 ROUND_S: Final = 20.0
 """Shorter than the idle time of the inspector process, whose start costs more than the probes."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from clussvc.linux.process.pauses import TICK_MS, PauseMeter
+from clussvc.system.process.pauses import TICK_MS, PauseMeter
 
 
 class CleanupPauses:

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import structlog
 
-from clussvc.fencing.cluster_methods import Findings
-from clussvc.fencing.self_fence import SelfFenceMethod, parse_methods, problem_of
-from clussvc.fencing.watchdog import Watchdog, WatchdogClock, WatchdogFeeder
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import Timing
+from clussvc.monitor.fencing.cluster_methods import Findings
+from clussvc.monitor.fencing.self_fence import SelfFenceMethod, parse_methods, problem_of
+from clussvc.monitor.fencing.watchdog import Watchdog, WatchdogClock, WatchdogFeeder
 
 log = structlog.get_logger()
 

@@ -13,18 +13,18 @@ from typing import Any, Final
 
 import structlog
 
-from clussvc.fencing.cluster_methods import ClusterMethods, Findings
-from clussvc.fencing.machine import Machine
-from clussvc.fencing.self_fence import SelfFenceMethod, fence_self
-from clussvc.fencing.watchdog import WatchdogClock, WatchdogFeeder
-from clussvc.global_update.updates import ReportSelfFencing, Update
-from clussvc.masking import head
-from clussvc.membership.self_fencing import METHODS_OF_SETTING, WATCHDOG_S_MIN, watchdog_timeout_s
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
+from clussvc.monitor.fencing.cluster_methods import ClusterMethods, Findings
+from clussvc.monitor.fencing.machine import Machine
+from clussvc.monitor.fencing.self_fence import SelfFenceMethod, fence_self
+from clussvc.monitor.fencing.watchdog import WatchdogClock, WatchdogFeeder
+from clussvc.quorum.membership.self_fencing import METHODS_OF_SETTING, WATCHDOG_S_MIN, watchdog_timeout_s
 from clussvc.service.self_fencing.file_methods import FileMethods
 from clussvc.setup.node_config import NodeConfig
+from clussvc.state.updates import ReportSelfFencing, Update
+from clussvc.system.masking import head
 
 CHECK_INTERVAL_S: Final = 2.0
 RETRY_S: Final = 5.0

@@ -26,10 +26,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from clussvc.linux.files import locked_directory, sync_directory, write_atomically
+from clussvc.consensus.devices.stores.credentials import DaemonCredential
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness_url import CLIENT_NAME
-from clussvc.quorum.devices.stores.credentials import DaemonCredential
+from clussvc.system.files import locked_directory, sync_directory, write_atomically
 
 SECRETS_MAX: Final = 8
 

@@ -10,11 +10,11 @@ import socket
 import sys
 from pathlib import Path
 
-from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
 from clussvc.service.witness_daemon.clients import Clients
 from clussvc.service.witness_daemon.server import WitnessServer, log
 from clussvc.service.witness_daemon.storage import Storage
+from clussvc.system.files import sync_directory
 
 
 def run_action(options: argparse.Namespace) -> None:

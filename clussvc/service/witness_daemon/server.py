@@ -20,11 +20,11 @@ import time
 from pathlib import Path
 from typing import Final
 
-from clussvc.http_server import HttpServer, Limits, Request, Response, text_response
-from clussvc.quorum.devices.stores.objects import TRIAL_PREFIX
-from clussvc.quorum.devices.witness_records import CONTENT_BYTES_MAX
+from clussvc.consensus.devices.stores.objects import TRIAL_PREFIX
+from clussvc.consensus.devices.witness_records import CONTENT_BYTES_MAX
 from clussvc.service.witness_daemon.clients import Clients
 from clussvc.service.witness_daemon.storage import Storage, UnknownWitness
+from clussvc.system.http_server import HttpServer, Limits, Request, Response, text_response
 
 log = logging.getLogger("clussvc.witness")
 

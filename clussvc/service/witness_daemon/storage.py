@@ -13,8 +13,8 @@ import secrets
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.quorum.devices.stores.objects import IDENTITY
+from clussvc.consensus.devices.stores.objects import IDENTITY
+from clussvc.system.files import sync_directory
 
 FILES_MAX: Final = 10_000
 """Maximum number of files and directories of one cluster, so that it cannot fill the disk for the others."""

@@ -2,8 +2,8 @@
 handles the peers' announcements.
 
 The addresses differ after they were changed in the node configuration file (see
-:mod:`clussvc.membership.peer_addresses`). A node that is still not a member after a while announces its addresses in
-any case, since it cannot know which ones its peers have for it.
+:mod:`clussvc.quorum.membership.peer_addresses`). A node that is still not a member after a while announces its
+addresses in any case, since it cannot know which ones its peers have for it.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from typing import Final
 import structlog
 
 from clussvc.admin.checks.network.addresses import node_refusal
-from clussvc.comms.request import announce_addresses
+from clussvc.consensus.transport.request import announce_addresses
 from clussvc.core.events import PeerMoved
-from clussvc.global_update.apply.cluster import check_endpoints
-from clussvc.global_update.apply.network.networks import check_on_internal_network
-from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.quorum.membership.peer_addresses import Endpoint, PeerAddresses
+from clussvc.state.apply.cluster import check_endpoints
+from clussvc.state.apply.network.networks import check_on_internal_network
 
 FIRST_DELAY_S: Final = 1.5
 """Delay before the first announcement. A healthy node is a member within this time after its start."""

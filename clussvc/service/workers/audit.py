@@ -13,14 +13,14 @@ from dataclasses import dataclass, replace
 from os import urandom
 from typing import Final
 
-from clussvc.global_update.updates import RecordAudit
+from clussvc.admin.access import Clock, ClusterAccess
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.records import Author, Record
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.user_input.text import sanitize
-from clussvc.ports import Clock, ClusterAccess
+from clussvc.state.updates import RecordAudit
 
 PENDING_MAX: Final = 200
 """Maximum number of entries that wait for quorum. Older ones remain only in the service log."""

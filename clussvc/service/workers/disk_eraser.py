@@ -14,13 +14,13 @@ import structlog
 
 from clussvc.consensus.disk.erasure import erase_released
 from clussvc.consensus.log_manager import LINGER_S
-from clussvc.linux.files import read_record, write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum
 from clussvc.model.security.secrets import masked_text
 from clussvc.setup.bootstrap import quorum_from_json, quorum_to_json
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
+from clussvc.system.files import read_record, write_atomically
 
 INTERVAL_S: Final = 1.5 * LINGER_S
 """Longer than the old log keeps running, during which its owner marks the disk as left."""

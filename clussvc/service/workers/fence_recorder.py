@@ -16,9 +16,9 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.updates import RecordFencing
 from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
+from clussvc.state.updates import RecordFencing
 
 PENDING_MAX: Final = 256
 RETRY_S: Final = 1.0

@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 import structlog
 
 from clussvc.core.events import FenceFinished, UnfenceFinished
-from clussvc.fencing import agents
-from clussvc.global_update.updates import FenceStep, RecordFencing
-from clussvc.membership.fencing import REASON_LENGTH_MAX, FenceOrder, agent_parameters, level_name
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.states import ResourceState
+from clussvc.monitor.fencing import agents
+from clussvc.quorum.membership.fencing import REASON_LENGTH_MAX, FenceOrder, agent_parameters, level_name
+from clussvc.state.updates import FenceStep, RecordFencing
 
 POLL_INTERVAL_S = 0.05
 _UNFENCED = "the node has unfenced itself"

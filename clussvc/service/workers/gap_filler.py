@@ -15,12 +15,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from clussvc import codec
+from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.history.incidents import RETAINED_EVENTS
 from clussvc.model.errors import ClusterError
 from clussvc.model.outages.retention import BASELINE, READ_MAX, STATE, Retained
 from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, Selection
-from clussvc.ports import ClusterAccess
+from clussvc.system import codec
 
 GAP_TOPIC: Final = "outage-history"
 PAGE: Final = 500

@@ -2,11 +2,11 @@
 
 One thread repeatedly writes, syncs and removes a small file. It is separate because a hung disk blocks it. A second
 thread polls that result and the connections, a few times per second while anything is in doubt, and notifies the core
-of changes. The core decides what follows (:mod:`clussvc.membership.node_health`).
+of changes. The core decides what follows (:mod:`clussvc.quorum.membership.node_health`).
 
 The second thread also counts the processes of the resources, for the timing profile ``auto``.
 
-The first thread also times its writes, and restores the reserved space (:mod:`clussvc.linux.space_reserve`).
+The first thread also times its writes, and restores the reserved space (:mod:`clussvc.system.space_reserve`).
 
 The file also holds the node's last sign of life (:mod:`clussvc.service.workers.sign_of_life`). In that case it is
 removed only after the next one is written.
@@ -24,15 +24,15 @@ from typing import Final
 
 from clussvc.core.disks import are_enough_writers
 from clussvc.core.events import HealthProbed, ProcessesCounted
-from clussvc.linux.space_reserve import restore_reserve
-from clussvc.membership.adaptive.policy import allows_short_leases
-from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.view import LiveView
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, monitor_directory
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.tags import ProcessTags
+from clussvc.quorum.membership.node_health import NodeProbeResult
+from clussvc.state.nodes.lease_policy import allows_short_leases
+from clussvc.system.space_reserve import restore_reserve
 
 POLL_INTERVAL_S: Final = 0.25
 DOUBT_S: Final = 3.0

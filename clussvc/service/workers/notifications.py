@@ -27,8 +27,6 @@ from typing import Any, Final
 import structlog
 
 from clussvc.admin.views.dto import event_of
-from clussvc.eventlog.system_log import SOCKETS, to_system_log
-from clussvc.global_update.object_values import secret_texts
 from clussvc.model.config import Config
 from clussvc.model.records import Author, HistoryEntry, Record
 from clussvc.model.security.redaction import without_secrets
@@ -36,6 +34,8 @@ from clussvc.model.user_input.channel_settings import CA_FILE, hook_settings
 from clussvc.model.user_input.notification import event_patterns
 from clussvc.model.user_input.text import sanitize
 from clussvc.service.hook_main import PARTLY_DELIVERED
+from clussvc.state.object_values import secret_texts
+from clussvc.system.service_log.system_log import SOCKETS, to_system_log
 
 HOOKS: Final = ("NotifyProgram", "NotifyMail", "NotifyWebhook")
 DEFAULT_EVENTS: Final = "warning,error,group.moved,node.up"

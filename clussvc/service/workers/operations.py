@@ -8,9 +8,9 @@ import threading
 import time
 from typing import Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config
 from clussvc.model.operations import Operation, find_operation, running
-from clussvc.ports import ClusterAccess
 
 POLL_INTERVAL_S: Final = 0.2
 """How often a node checks whether it has become the coordinator, which no log entry announces."""
@@ -72,7 +72,7 @@ def run_operation(access: ClusterAccess, operation: Operation) -> None:
     """Claim the operation, and run it until it ends or is interrupted."""
     from clussvc.admin.handlers.registry import HANDLERS
     from clussvc.admin.operations.in_service import ServiceDriver
-    from clussvc.operations.cluster import Interrupted
+    from clussvc.api.engine.cluster import Interrupted
 
     driver = ServiceDriver(access, operation, HANDLERS)
     with contextlib.suppress(Interrupted):

@@ -1,7 +1,7 @@
 """Stores this node's permit to run autonomous groups, and asks the peers for a newer one while it is not a member.
 
-See :mod:`clussvc.autonomy.permits`. The permit has a file of its own, because the database may lose its last changes
-in a power failure.
+See :mod:`clussvc.groups.autonomy.permits`. The permit has a file of its own, because the database may lose its last
+changes in a power failure.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from typing import Any, Final
 
 import structlog
 
-from clussvc.autonomy import permits
-from clussvc.autonomy.permits import PeerAnswer, PeersConsulted, Permit
-from clussvc.comms.request import HANDSHAKE_TIMEOUT_S, query_member
-from clussvc.comms.wire import FrameKind
-from clussvc.linux.files import replace_file
+from clussvc.api.engine.typed_state import from_json, to_json
+from clussvc.consensus.transport.request import HANDSHAKE_TIMEOUT_S, query_member
+from clussvc.consensus.transport.wire import FrameKind
+from clussvc.groups.autonomy import permits
+from clussvc.groups.autonomy.permits import PeerAnswer, PeersConsulted, Permit
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.nlb.roster import Roster
-from clussvc.operations.typed_state import from_json, to_json
+from clussvc.system.files import replace_file
 
 PERMIT_TOPIC: Final = "permit"
 _OBJECTION: Final = PeerAnswer(permit=Permit(), objects=True)

@@ -1,7 +1,7 @@
 """Recent measurements of one node, for the charts of the web console.
 
 A thread takes one sample every ten seconds. Samples are kept in memory for an hour, so they are lost when the service
-restarts. Longer series are the job of a monitoring system; see :mod:`clussvc.metrics`.
+restarts. Longer series are the job of a monitoring system; see :mod:`clussvc.admin.metrics`.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.diagnostics.rules.replication import REPLICA, replications
-from clussvc.membership.round_trips import RoundTrips
 from clussvc.model.config import Config
+from clussvc.quorum.membership.round_trips import RoundTrips
 
 INTERVAL_S: Final = 10.0
 SAMPLES_MAX: Final = 360

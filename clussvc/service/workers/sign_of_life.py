@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.admin.access import Clock
 from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
 from clussvc.monitor.failsafe.fence_record import last_self_fence
-from clussvc.ports import Clock
 from clussvc.service.workers.health_probe import FILE_NAMES, WRITE_INTERVAL_S
 
 UNCERTAINTY_MS: Final = round(1_000 * WRITE_INTERVAL_S)

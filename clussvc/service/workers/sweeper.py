@@ -18,7 +18,6 @@ from typing import Final
 import structlog
 
 from clussvc.groups.preparations import resource_digest
-from clussvc.linux.files import read_record
 from clussvc.model.config import INSTANCE_SIGN, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.operations import running
@@ -26,7 +25,8 @@ from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import files_in, without_content
 from clussvc.model.user_input.program_values import in_directory
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
-from clussvc.resources.sdk.secret_files import SecretFile, forget_file, recorded_files
+from clussvc.plugin.paths import SecretFile, forget_file, recorded_files
+from clussvc.system.files import read_record
 
 INTERVAL_S: Final = 5.0
 ROUNDS_PER_SWEEP: Final = 6

@@ -15,20 +15,20 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from clussvc.consensus.devices.file_share_witness import FileShareWitness, WitnessWriter
+from clussvc.consensus.devices.file_share_witness import prepare as prepare_witness
+from clussvc.consensus.devices.witness_access import measure_decision_ms, open_witness
 from clussvc.core.events import Event, WitnessChecked
-from clussvc.linux.threads import in_thread
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import is_daemon_url, is_store_url
-from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
-from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
-from clussvc.quorum.devices.witness_access import measure_decision_ms, open_witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
+from clussvc.system.threads import in_thread
 
 if TYPE_CHECKING:
-    from clussvc.quorum.devices.stores.witness import StoreWitness
+    from clussvc.consensus.devices.stores.witness import StoreWitness
 
 CHECK_S = 5.0
 """Interval between checks, and how long a stop waits for a hung share."""
@@ -58,7 +58,7 @@ def prepare_with_timeout(
 ) -> None:
     """Create and test a witness of any kind. Raises ClusterError if it is unsuitable or hangs."""
     if is_store_url(path):
-        from clussvc.quorum.devices.stores.preparation import prepare_store
+        from clussvc.consensus.devices.stores.preparation import prepare_store
 
         # Each of its requests has a timeout.
         prepare_store(Witness(path=path, token=token), credential, cluster=cluster, nodes=nodes, force=force)

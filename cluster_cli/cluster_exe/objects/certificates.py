@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 def _create(session: Session, line: Invocation) -> Screen:

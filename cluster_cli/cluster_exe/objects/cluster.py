@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands import kinds
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import COMMON, HOLD, NODES, WAIT, WHAT_IF, hold, secret_options, status
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query, windows_only
-from cluster_cli.commands import kinds
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 def _status(session: Session, line: Invocation) -> Screen:

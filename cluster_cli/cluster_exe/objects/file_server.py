@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli.cluster_exe import derived
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WHAT_IF, status
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 
 def _status(session: Session, line: Invocation) -> Screen:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import (
     COMMON,
@@ -15,9 +18,6 @@ from cluster_cli.cluster_exe.common_options import (
 )
 from cluster_cli.cluster_exe.properties import values_of
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 _ON_WHOLE_GROUP = ("delete", "rename", "listowners", "setowners", "explain", "hold", "clearfailures", *LISTINGS)
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands import kinds
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import HELP, NODES, REASON
 from cluster_cli.cluster_exe.objects.group import GROUP
@@ -9,9 +12,6 @@ from cluster_cli.cluster_exe.objects.network import NETWORK
 from cluster_cli.cluster_exe.objects.node import NODE
 from cluster_cli.cluster_exe.objects.resource import RESOURCE
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, modifier
-from cluster_cli.commands import kinds
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 _KINDS = {
     word: spec.name for spec in (GROUP, RESOURCE, NODE, NETWORK) for word in (spec.name, f"{spec.name}s", *spec.aliases)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands import kinds
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import HELP, REASON
 from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, modifier, query
-from cluster_cli.commands import kinds
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 
 def _log(session: Session, line: Invocation) -> Screen:

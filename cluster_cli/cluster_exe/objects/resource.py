@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import shlex
 
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import (
     COMMON,
@@ -25,9 +28,6 @@ from cluster_cli.cluster_exe.spec import (
     query,
     windows_only,
 )
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 def _status(session: Session, line: Invocation) -> Screen:

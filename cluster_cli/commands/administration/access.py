@@ -10,16 +10,16 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import FILE, TEXT, Choice, Word
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session
+from clussvc.system.files import write_atomically
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import FILE, TEXT, Choice, Word
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
 
 _NAME: Final = argument("name", TEXT)
 

@@ -7,16 +7,16 @@ from pathlib import Path
 from typing import Any
 
 from clussvc import api
-from clussvc.linux.files import write_atomically
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session
+from clussvc.system.files import write_atomically
 from cluster_cli.commands import common
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
 
 
 def passphrase_in(source: str | None, *, confirm: bool = False) -> str | None:
     """Read the passphrase from a file, or from standard input for -. Without a source there is none."""
-    from clussvc.setup.encryption.passphrase import read_passphrase
+    from clussvc.service.backups.encryption.passphrase import read_passphrase
 
     return None if source is None else read_passphrase(source, confirm=confirm)
 
@@ -59,7 +59,7 @@ def _refuse_overwriting(path: Path, source: str) -> None:
 def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
     """Return the configuration in a backup of this cluster."""
     from clussvc.admin.restore.restoring import document_of_backup
-    from clussvc.setup.backup import read_backup
+    from clussvc.service.backups.backup import read_backup
 
     backup = read_backup(path, passphrase)
     if passphrase is not None and not backup.encrypted:

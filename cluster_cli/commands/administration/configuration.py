@@ -9,18 +9,18 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
+from clussvc.api.engine import waits
 from clussvc.api.requests import Change, Start
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
-from clussvc.operations import waits
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import FILE, GROUP, NODE, TIME, Word
+from clussvc.plugin.commands.output import impact, render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_CANCELLED, STATUS_PENDING, CommandFailed, Session, UsageError
 from cluster_cli import commands
 from cluster_cli.commands import common, properties, yaml_file
-from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import FILE, GROUP, NODE, TIME, Word
 from cluster_cli.inputs import history_time
-from cluster_cli.output import impact, render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_CANCELLED, STATUS_PENDING, CommandFailed, Session, UsageError
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
@@ -277,7 +277,7 @@ def _make_changes(
     session: Session, found: Mapping[str, Any], at_once: Change, in_steps: Start, *, undoes: bool = False
 ) -> Screen:
     """Show the difference and apply it: in one log entry if it fits into one, and otherwise as an operation."""
-    from cluster_cli.commands import preview
+    from clussvc.plugin.commands import preview
 
     data = {"changed": found["changed"], "values": found["values"]}
     for note in found["notes"]:

@@ -8,12 +8,12 @@ from typing import Final
 from clussvc import api
 from clussvc.api.token import DEFAULT_VALID_S
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import GROUP, TEXT, Amount, Choice
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import GROUP, TEXT, Amount, Choice
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 _NAME: Final = argument("name", TEXT)
 

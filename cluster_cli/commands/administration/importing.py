@@ -23,15 +23,15 @@ from clussvc.model.resources.ocf_agents import NO_VALIDATION
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.session import CHANGES_AT_ONCE, CommandFailed, Session
 from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination
 from cluster_cli.importers.file_servers.plan import Plan as SharesPlan
 from cluster_cli.importers.file_servers.sources import FILE_BYTES_MAX, Source, source_of
 from cluster_cli.importers.pacemaker import fencing, formats
 from cluster_cli.importers.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen, printable
-from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session
 
 
 class Plan(Protocol):

@@ -8,12 +8,12 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
+from clussvc.plugin.commands.declaration import argument, change, query
+from clussvc.plugin.commands.kinds import PROPERTY
+from clussvc.plugin.commands.output import render, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import properties
-from cluster_cli.commands.declaration import argument, change, query
-from cluster_cli.commands.kinds import PROPERTY
-from cluster_cli.output import render, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 PREFIX: Final = "Notify"
 NOT_DELIVERED: Final = 31

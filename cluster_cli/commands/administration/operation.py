@@ -15,12 +15,12 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.operations import SUPERSEDED
 from clussvc.model.security.risks import ALL
 from clussvc.model.win32 import Win32
-from cluster_cli.commands import preview
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import SECONDS, Number
-from cluster_cli.output import render, tables, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
+from clussvc.plugin.commands import preview
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import SECONDS, Number
+from clussvc.plugin.commands.output import render, tables, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow

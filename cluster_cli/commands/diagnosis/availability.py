@@ -10,12 +10,12 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
-from cluster_cli.commands.declaration import argument, query
+from clussvc.plugin.commands.declaration import argument, query
+from clussvc.plugin.commands.kinds import GROUP
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Column, Screen, Table
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands.diagnosis import events
-from cluster_cli.commands.kinds import GROUP
-from cluster_cli.output import render
-from cluster_cli.output.render import Column, Screen, Table
-from cluster_cli.session import Session
 
 FIGURES: Final = ("Available", "Unplanned", "Planned", "Outages", "Longest", "Observed")
 TABLE: Final = Table(

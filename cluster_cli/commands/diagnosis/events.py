@@ -13,11 +13,11 @@ from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX
 from clussvc.model.records import Selection
 from clussvc.model.user_input import units
-from cluster_cli.commands.declaration import flag, option, query, together
-from cluster_cli.commands.kinds import TIME, Number, Word
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
+from clussvc.plugin.commands.declaration import flag, option, query, together
+from clussvc.plugin.commands.kinds import TIME, Number, Word
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Events, PolledEvents

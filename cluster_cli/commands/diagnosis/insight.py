@@ -9,12 +9,12 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import argument, flag, option, query
+from clussvc.plugin.commands.kinds import NODE, TEXT, Amount, Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.preview import describe_consequences, expected_outages, paragraphs
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, flag, option, query
-from cluster_cli.commands.kinds import NODE, TEXT, Amount, Word
-from cluster_cli.commands.preview import describe_consequences, expected_outages, paragraphs
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError
 
 MEASURED_S: Final = 10
 MEASURING_TIME: Final = Amount("duration", "s", 1, 3_600)

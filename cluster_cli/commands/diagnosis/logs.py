@@ -22,14 +22,14 @@ from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from clussvc.model.service_log.tracing import COMPONENTS
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
+from clussvc.plugin.commands.kinds import FILE, NODE, SECONDS, Amount, Choice, Word
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, flag, option, query, together
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.commands.kinds import FILE, NODE, SECONDS, Amount, Choice, Word
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError
 
 SHOWN_MINUTES: Final = 10
 SIZE_MB_MAX: Final = 1_024

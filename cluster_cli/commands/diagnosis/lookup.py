@@ -9,12 +9,12 @@ from typing import NamedTuple
 from clussvc.diagnostics import problem_codes
 from clussvc.model.service_log import event_names
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import argument, query
+from clussvc.plugin.commands.kinds import TEXT
+from clussvc.plugin.commands.output import terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session
 from cluster_cli import exit_codes
-from cluster_cli.commands.declaration import argument, query
-from cluster_cli.commands.kinds import TEXT
-from cluster_cli.output import terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
 
 
 class _Entry(NamedTuple):

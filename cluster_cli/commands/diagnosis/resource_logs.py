@@ -11,9 +11,9 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.errors import ClusterError
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 
 FOLLOW_LINES: Final = 20
 """With how many old lines --follow begins by default."""

@@ -8,11 +8,12 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli.commands.declaration import argument, flag, query
-from cluster_cli.commands.kinds import GROUP
-from cluster_cli.output import overview, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_UNHEALTHY, Session, UsageError
+from clussvc.plugin.commands.declaration import argument, flag, query
+from clussvc.plugin.commands.kinds import GROUP
+from clussvc.plugin.commands.output import terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session, UsageError
+from cluster_cli.output import overview
 
 FULL_LINES_MAX: Final = 5_000
 """How many groups and problems ``--full`` requests."""

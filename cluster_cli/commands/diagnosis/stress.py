@@ -16,13 +16,13 @@ from functools import partial
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.waits import online_dependents
 from clussvc.model.win32 import Win32
-from clussvc.operations.waits import online_dependents
-from cluster_cli.commands.declaration import argument, change, option
-from cluster_cli.commands.kinds import GROUP, SECONDS
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
+from clussvc.plugin.commands.declaration import argument, change, option
+from clussvc.plugin.commands.kinds import GROUP, SECONDS
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 STEP_TIMEOUT_S: Final = 300
 

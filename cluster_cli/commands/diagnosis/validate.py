@@ -11,14 +11,14 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
-from cluster_cli.commands.declaration import argument, option, query
-from cluster_cli.commands.kinds import FILE, GROUP, TIME, Word
+from clussvc.plugin.commands.declaration import argument, option, query
+from clussvc.plugin.commands.kinds import FILE, GROUP, TIME, Word
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.inputs import documents
-from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import drawings
 from cluster_cli.output.drawings import Rows, text
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 STYLE: Final = Path(__file__).parents[2] / "console" / "pages" / "style.css"
 NOT_VALID: Final = 13

@@ -7,12 +7,12 @@ from typing import Final
 from clussvc import api
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.cluster_address import NAME_RESOURCE
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import TEXT, Word
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import TEXT, Word
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 ONLINE_WITHIN_S: Final = 60.0
 

@@ -10,12 +10,12 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.declaration import argument, change, query
+from clussvc.plugin.commands.kinds import TEXT
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, query
-from cluster_cli.commands.kinds import TEXT
-from cluster_cli.output import render
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
 
 NOT_FOUND: Final = 1168
 

@@ -9,13 +9,14 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.win32 import Win32
-from cluster_cli.commands import common, properties, secret_values
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import DEVICE, NODE, Word
-from cluster_cli.commands.secret_values import Values
-from cluster_cli.output import tables, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import DEVICE, NODE, Word
+from clussvc.plugin.commands.output import tables, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.secret_values import Values
+from clussvc.plugin.commands.session import CommandFailed, Session
+from cluster_cli.commands import common, properties
 
 _NAME: Final = argument("device", DEVICE)
 

@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import NETWORK, NODE, TEXT
+from clussvc.plugin.commands.output import tables
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import common, properties
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import NETWORK, NODE, TEXT
-from cluster_cli.output import tables
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 _NAME: Final = argument("network", NETWORK)
 

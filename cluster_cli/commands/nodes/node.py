@@ -14,21 +14,21 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.engine import waits
 from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.win32 import Win32
-from clussvc.operations import waits
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import NODE, SECONDS, TEXT, Choice, Word
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output import render, tables
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError, WaitState
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
-from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import NODE, SECONDS, TEXT, Choice, Word
 from cluster_cli.commands.nodes import recovery
 from cluster_cli.commands.services import moving
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output import render, tables
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 if TYPE_CHECKING:
     from clussvc.setup.node_config import NodeConfig

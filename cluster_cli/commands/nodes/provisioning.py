@@ -9,17 +9,17 @@ from clussvc import api
 from clussvc.admin.client import certificate_folder
 from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
 from clussvc.diagnostics.validate.fencing_advice import advice_for_new_cluster
-from clussvc.global_update.checks.names import check_name
 from clussvc.model.problems import Level
 from clussvc.model.resources.cluster_address import parse_cluster_address
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, WaitState
+from clussvc.state.checks.names import check_name
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.commands.nodes import node
-from cluster_cli.output.render import Screen
 from cluster_cli.remote import ssh
 from cluster_cli.remote.survey import Survey, survey
-from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
 
 UP_WITHIN_S = 120.0
 SUBNETS_WITHIN_S = 30.0

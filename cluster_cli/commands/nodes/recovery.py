@@ -7,8 +7,8 @@ from typing import Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, WaitState, report_of
 from cluster_cli.commands import common
-from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState, report_of
 
 REPAIR_S: Final = 300.0
 """How long a repair waits by default. The other nodes are declared down only after the longest possible lease."""

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.model.win32 import Win32
-from cluster_cli.commands.declaration import change, option, query
-from cluster_cli.commands.kinds import Choice
-from cluster_cli.output import terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, WaitState
+from clussvc.plugin.commands.declaration import change, option, query
+from clussvc.plugin.commands.kinds import Choice
+from clussvc.plugin.commands.output import terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session, WaitState
 
 if TYPE_CHECKING:
     from clussvc.api.results.self_fence import SelfFenceNode

@@ -7,12 +7,12 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.messages import Message, Suggestion
+from clussvc.plugin.commands.declaration import argument, change, flag, option, together
+from clussvc.plugin.commands.kinds import TEXT, Amount, Word
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import argument, change, flag, option, together
-from cluster_cli.commands.kinds import TEXT, Amount, Word
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 TOKEN_VALID_S: Final = 3_600
 TOKENS_MAX: Final = 16

@@ -9,14 +9,14 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.errors import ClusterError
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import change, flag, option
+from clussvc.plugin.commands.kinds import TEXT
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError, WaitState
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import change, flag, option
-from cluster_cli.commands.kinds import TEXT
 from cluster_cli.commands.nodes import node
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
 from cluster_cli.remote import ssh
-from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 WAIT_S: Final = 120.0
 """How long a start waits without ``/wait``. A stop waits for as long as the timeouts of the resources allow."""

@@ -9,14 +9,14 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import GROUP, NODE, TEMPLATE, TEXT
+from clussvc.plugin.commands.output import tables
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError, WaitState
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
-from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import GROUP, NODE, TEMPLATE, TEXT
 from cluster_cli.commands.services import moving
-from cluster_cli.output import tables
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 MOVE_WAIT_S: Final = 20.0
 ONLINE_WAIT_S: Final = 10.0
@@ -121,7 +121,7 @@ def delete(session: Session, group: str) -> Screen:
 
     If any of them is running, this needs --force. Data on disks is kept.
     """
-    from clussvc.operations.deletion_order import dependents_first, require_no_dependents
+    from clussvc.api.engine.deletion_order import dependents_first, require_no_dependents
 
     row = common.single(session.call(api.group.status(group)))
     name = row["name"]

@@ -14,12 +14,13 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.output import tables
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.secret_values import Values
+from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 from cluster_cli import commands
-from cluster_cli.commands import common, secret_values
-from cluster_cli.commands.secret_values import Values
-from cluster_cli.output import tables
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
+from cluster_cli.commands import common
 
 PLACED_WAIT_S: Final = 2.0
 """How long the command waits for the new group's first owner. If no node is up, it stays without one."""
@@ -84,11 +85,11 @@ def _properties(name: str, values: Values) -> list[Change]:
 def _resources(
     session: Session, name: str, template_name: str, given: Mapping[str, str], lists: Sequence[Assigned]
 ) -> list[Change]:
-    from cluster_cli import templates
-    from cluster_cli.templates import former
+    from clussvc.plugin.commands import templates
+    from cluster_cli.commands.services import former_directories
 
-    template = templates.find(template_name)
-    given = former.with_former_defaults(session, template, name, given)
+    template = templates.find_template(template_name)
+    given = former_directories.with_former_defaults(session, template, name, given)
     changes = template.resources_for(name, given, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])

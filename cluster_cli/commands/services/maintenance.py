@@ -7,16 +7,16 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
+from clussvc.api.engine import waits
 from clussvc.api.support.arguments import assigned
 from clussvc.model.outages.maintenance_mode import NOT_IN_MAINTENANCE
-from clussvc.operations import waits
+from clussvc.plugin.commands.declaration import IGNORED, change, flag, option, together
+from clussvc.plugin.commands.kinds import GROUP, NODE, RESOURCE, Amount
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError, WaitState
 from cluster_cli import commands
 from cluster_cli.commands import common
-from cluster_cli.commands.declaration import IGNORED, change, flag, option, together
-from cluster_cli.commands.kinds import GROUP, NODE, RESOURCE, Amount
 from cluster_cli.commands.services import moving
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError, WaitState
 
 HOLD_S: Final = 3_600
 REBALANCE_WAIT_S: Final = 20.0
@@ -81,7 +81,7 @@ def rebalance(session: Session) -> Screen:
 
     Each move interrupts the group and its firm dependents. --dry-run shows the moves with their reasons.
     """
-    from cluster_cli.commands import preview
+    from clussvc.plugin.commands import preview
 
     limit_s = session.limit_s(REBALANCE_WAIT_S)
     plan = session.call(api.group.rebalance_plan())

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from clussvc import api
-from clussvc.operations import waits
-from clussvc.operations.cluster import Cluster, Outcome
+from clussvc.api.engine import waits
+from clussvc.api.engine.cluster import Cluster, Outcome
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import common
-from cluster_cli.session import Session
 
 
 def ready_target(session: Session, group: str) -> str | None:

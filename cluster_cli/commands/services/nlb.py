@@ -9,14 +9,14 @@ from typing import Final
 
 from clussvc import api
 from clussvc.nlb.config.port_rule import RuleScope, parse_scope
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
+from clussvc.plugin.commands.kinds import GROUP, NODE, RESOURCE, Choice, Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session, UsageError
 from cluster_cli.commands.administration import operation
-from cluster_cli.commands.declaration import argument, change, flag, option, query, together
-from cluster_cli.commands.kinds import GROUP, NODE, RESOURCE, Choice, Word
 from cluster_cli.nlb import commands as farms
 from cluster_cli.nlb import health, waiting
 from cluster_cli.nlb.syntax import EVERY_RULE
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_UNHEALTHY, Session, UsageError
 
 
 class _Ports(Word):

@@ -9,12 +9,12 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import api
-from clussvc.deployment.values import CommandState
+from clussvc.api.engine.typed_state import from_json
+from clussvc.model.programs.hooks import CommandState
 from clussvc.model.win32 import Win32
-from clussvc.operations.typed_state import from_json
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import FAILURES, Session, UsageError
 from cluster_cli import streams
-from cluster_cli.output.render import Screen
-from cluster_cli.session import FAILURES, Session, UsageError
 
 POLL_S: Final = 0.1
 UNREACHABLE_S: Final = 30.0

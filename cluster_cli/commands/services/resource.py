@@ -8,21 +8,22 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
-from clussvc.compat.details import fails_alone
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.failures import FAILS_ALONE, root_cause
+from clussvc.model.sentences.details import fails_alone
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import FILE, GROUP, LOCATION, NODE, RESOURCE, TEXT, TYPE, Anything, Word
+from clussvc.plugin.commands.output import render, tables
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.secret_values import Values
+from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli import commands
-from cluster_cli.commands import common, properties, secret_values
-from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import FILE, GROUP, LOCATION, NODE, RESOURCE, TEXT, TYPE, Anything, Word
-from cluster_cli.commands.secret_values import Values
-from cluster_cli.output import render, tables
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, UsageError
+from cluster_cli.commands import common, properties
 
 WAIT_S = 10.0
 """How long a start or stop waits by default, as in cluster.exe."""

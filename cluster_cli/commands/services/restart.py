@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
+from clussvc.api.engine import waits
 from clussvc.api.support.owners import Owner
-from clussvc.operations import waits
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from cluster_cli import commands
 from cluster_cli.commands import common
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 WAIT_S: Final = 20.0
 """How long the restart of a failover group is awaited by default."""

@@ -10,8 +10,8 @@ from typing import Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
-from cluster_cli.output import render
-from cluster_cli.session import STATUS_PENDING, Session, WaitState, WhatIfStop
+from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.session import STATUS_PENDING, Session, WaitState, WhatIfStop
 
 STATUS_KILLED: Final = 1067
 """ERROR_PROCESS_ABORTED."""
@@ -27,7 +27,7 @@ def run(session: Session, command: Callable[[], render.Screen]) -> render.Screen
         screen = command()
         if not session.collected:
             return _with_stops(session, screen)
-    from cluster_cli.commands import preview
+    from clussvc.plugin.commands import preview
 
     return preview.what_if(session)
 

@@ -11,12 +11,12 @@ from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.aliases import display_name
 from clussvc.model.user_input import units
+from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import FILE, TEMPLATE, TYPE, Amount
+from clussvc.plugin.commands.output import render, tables, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, Session
 from cluster_cli.commands import common, properties
-from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
-from cluster_cli.commands.kinds import FILE, TEMPLATE, TYPE, Amount
-from cluster_cli.output import render, tables, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_RESOURCE_FAILED, Session
 
 _NAME: Final = argument("type", TYPE)
 _INTERVAL: Final = Amount("duration", "ms")
@@ -142,7 +142,7 @@ def check(session: Session, type: str, value: str, settings: Sequence[Assigned])
 @flag("--all", "List all, which is the default.", IGNORED)
 def list_templates(session: Session) -> Screen:
     """List templates."""
-    from cluster_cli import templates
+    from clussvc.plugin.commands import templates
 
     current = templates.current_templates(session.note)
     lines = terminal.table(("TEMPLATE", "DESCRIPTION"), [(one.name, one.description) for one in current], session.paint)
@@ -153,9 +153,9 @@ def list_templates(session: Session) -> Screen:
 @argument("template", TEMPLATE)
 def show_template(session: Session, template: str) -> Screen:
     """Show the values that a template takes."""
-    from cluster_cli import templates
+    from clussvc.plugin.commands import templates
 
-    one = templates.find(template)
+    one = templates.find_template(template)
     rows = [
         (
             name,
@@ -173,7 +173,7 @@ def show_template(session: Session, template: str) -> Screen:
 
 def templates_with_values() -> Screen:
     """List the templates with the values that each takes, as cluster.exe does."""
-    from cluster_cli import templates
+    from clussvc.plugin.commands import templates
 
     known = list(templates.all_templates())
     lines = ["Listing all templates. Usage: cluster group NAME /create /template:TEMPLATE VALUE=... VALUE=..."]

@@ -11,6 +11,7 @@ from pathlib import Path, PurePosixPath
 from typing import Final, Literal
 
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.file_servers import nfs, samba
 from cluster_cli.importers.file_servers.caches import turn_off_caches
 from cluster_cli.importers.file_servers.directories import Directories
@@ -20,7 +21,6 @@ from cluster_cli.importers.file_servers.plan import Destination, Plan
 from cluster_cli.importers.file_servers.samba import parameters, shares
 from cluster_cli.importers.file_servers.samba import syntax as samba_syntax
 from cluster_cli.importers.file_servers.sources import Source, read_source
-from cluster_cli.session import CommandFailed
 
 Format = Literal["smb.conf", "exports"]
 _LINE_MAX: Final = 300

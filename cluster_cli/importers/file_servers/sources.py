@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands.session import CommandFailed
 
 FILE_BYTES_MAX: Final = 16 << 20
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*[mK]")

@@ -12,13 +12,13 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.keepalived.instances import translate_instances
 from cluster_cli.importers.keepalived.keywords import report_unread
 from cluster_cli.importers.keepalived.plan import Plan, Subnets
 from cluster_cli.importers.keepalived.preference import rank_by_priority, rank_by_state
 from cluster_cli.importers.keepalived.syntax import Reader, refusal, short_name
 from cluster_cli.importers.keepalived.virtual_servers import report_virtual_servers
-from cluster_cli.session import CommandFailed
 
 _SIGNATURE = re.compile(
     r"^[^\S\n]*(@\S+\s+)?(global_defs|vrrp_(instance|script|sync_group|track_process)|virtual_server(_group)?"

@@ -11,8 +11,8 @@ from typing import Final
 
 from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.expansion import Expansion
-from cluster_cli.session import CommandFailed
 
 FILES_MAX: Final = 1_000
 FILE_BYTES_MAX: Final = 1 << 20

@@ -10,9 +10,9 @@ from xml.etree.ElementTree import Element
 
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.expansion import Expansion
 from cluster_cli.importers.pacemaker.tracking import TrackedElement, Values, tracked
-from cluster_cli.session import CommandFailed
 
 INFINITY: Final = 1_000_000
 DEPTH_MAX: Final = 50

@@ -10,7 +10,7 @@ import pytest
 
 from clussvc.admin.client import ClusterClient, connect
 from clussvc.admin.server import AdminServer, TlsSettings
-from clussvc.comms.authority import Authority, new_signing_request
+from clussvc.consensus.transport.authority import Authority, new_signing_request
 from tests.cli.fake_access import FakeAccess
 
 

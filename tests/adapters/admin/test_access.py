@@ -14,13 +14,13 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.admin.client import CommandRefused, certificate_end
-from clussvc.global_update.updates import RotateKeys
-from clussvc.linux.connection_table import ConnectionTable
 from clussvc.model.records import Author
 from clussvc.service.pki.issuer import Issuer
 from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.runtime import SystemClock
 from clussvc.service.workers.audit import BURST_MAX, AuditTrail
+from clussvc.state.updates import RotateKeys
+from clussvc.system.connection_table import ConnectionTable
 from cluster_cli.cluster_exe.execution import execute
 from cluster_cli.console.main import Console
 from cluster_cli.console.tokens import Grant
@@ -46,7 +46,7 @@ def test_a_certificate_expires_by_the_clocks_of_a_majority(place, remote):
 
 def test_an_expired_certificate_does_not_renew_itself(place, remote, monkeypatch):
     with monkeypatch.context() as past:
-        past.setattr("clussvc.comms.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
+        past.setattr("clussvc.consensus.transport.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
         directory = place.administrator("operator")
     place.access.renewed = lambda old: {"certificate": place.authority.renew(old.encode()).decode(), "ca": ""}
     with pytest.raises(CommandRefused, match="expired on 2011-01-01"):

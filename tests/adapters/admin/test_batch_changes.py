@@ -10,9 +10,9 @@ import pytest
 
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.wire import CHANGES_MAX
-from clussvc.codec import PROPOSAL_BYTES_MAX
-from clussvc.global_update.updates import Batch
 from clussvc.model.errors import ClusterError
+from clussvc.state.updates import Batch
+from clussvc.system.codec import PROPOSAL_BYTES_MAX
 from tests.adapters.admin.conftest import AdminFixture
 
 Remote = Callable[[Path], ClusterClient]

@@ -12,10 +12,10 @@ from clussvc.admin.server import AdminServer
 from clussvc.model.config import Checkpoint
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.checkpoints import checkpoint_id
-from clussvc.resource_manager.hooks.views import Change, ClusterView
-from clussvc.resources.type_info import declaration_of
+from clussvc.plugin.types.type_info import declaration_of
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
+from clussvc.state.hooks.views import Change, ClusterView
+from clussvc.state.resources.checkpoints import checkpoint_id
 from tests.adapters.admin.test_configuration import apply, cluster
 from tests.cli.fake_access import FakeAccess
 from tests.unit.groups import samples

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from clussvc.codec import config_digest
-from clussvc.global_update.updates import Batch, SetGroupProperties, Update
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
+from clussvc.state.updates import Batch, SetGroupProperties, Update
+from clussvc.system.codec import config_digest
 from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 

@@ -9,11 +9,11 @@ import pytest
 from cryptography import x509
 
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from clussvc.comms.authority import VALID_DAYS
-from clussvc.global_update.apply.credentials import certificates
-from clussvc.global_update.updates import RotateKeys
+from clussvc.consensus.transport.authority import VALID_DAYS
 from clussvc.model.errors import ClusterError
 from clussvc.service.pki.issuer import Issuer
+from clussvc.state.apply.credentials import certificates
+from clussvc.state.updates import RotateKeys
 from cluster_cli.lab.cluster import run_cli
 from tests.adapters.admin.conftest import write_certificate_directory
 
@@ -55,7 +55,7 @@ def test_the_list_shows_an_expired_certificate_and_follows_a_renewal(place, loca
     now = datetime.now(UTC)
     for name, days in (("ann", -30), ("bob", 30)):
         with monkeypatch.context() as past:
-            past.setattr("clussvc.comms.authority.EARLIEST", datetime(2001, 1, 1, tzinfo=UTC))
+            past.setattr("clussvc.consensus.transport.authority.EARLIEST", datetime(2001, 1, 1, tzinfo=UTC))
             past.setattr(Issuer, "_now", lambda _, days=days: now + timedelta(days=days - VALID_DAYS))
             made = local.call("Cluster", "make_admin_certificate", name, "operator")
     listed = run_cli(place.socket, ["admincert", "/list"]).stdout

@@ -1,6 +1,6 @@
 """``cluster node /fence`` with a machine that is back before it has been silent for a lease."""
 
-from clussvc.global_update.updates import NodeUp
+from clussvc.state.updates import NodeUp
 from tests.cli.configuration.test_restore import cluster
 
 __all__ = ["cluster"]

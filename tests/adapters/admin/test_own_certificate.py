@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import ClusterClient, certificate_end
-from clussvc.comms.authority import VALID_DAYS
+from clussvc.consensus.transport.authority import VALID_DAYS
 from tests.adapters.admin.conftest import AdminFixture
 
 Remote = Callable[[Path], ClusterClient]
@@ -19,7 +19,7 @@ SOON = datetime.now(UTC) + timedelta(days=30)
 @pytest.fixture
 def expiring(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A certificate directory whose certificate expires in a month."""
-    monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
+    monkeypatch.setattr("clussvc.consensus.transport.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
     directory = place.administrator("operator")
     monkeypatch.undo()
     assert certificate_end(directory) == f"{SOON:%Y-%m-%d}"
@@ -60,7 +60,7 @@ def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, expiring: Path, 
 def test_connecting_replaces_an_old_copy_of_the_ca(place: AdminFixture, remote: Remote, monkeypatch) -> None:
     """A certificate from the cluster's sixth year outlives the CA certificate beside it, which curl then rejects."""
     directory = place.administrator("operator")
-    monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
+    monkeypatch.setattr("clussvc.consensus.transport.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
     (directory / "ca.pem").write_bytes(place.authority.renewed().pair.certificate)
     monkeypatch.undo()
     place.access.renewed = lambda old: {"certificate": old, "ca": place.authority.pair.certificate.decode()}

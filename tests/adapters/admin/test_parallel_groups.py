@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from clussvc.admin.views import instances
-from clussvc.global_update.updates import GroupReleased, MoveGroup, NodeDown, OnlineGroup, PauseNode, SetGroupProperties
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView
+from clussvc.state.updates import GroupReleased, MoveGroup, NodeDown, OnlineGroup, PauseNode, SetGroupProperties
 from tests.unit.global_update.world import (
     N1,
     N2,

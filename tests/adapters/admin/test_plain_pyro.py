@@ -13,9 +13,9 @@ import Pyro5.socketutil
 import pytest
 
 from clussvc.admin.server import AdminServer, TlsSettings
-from clussvc.comms.authority import new_signing_request
-from clussvc.comms.key_ring import KeyRing
-from clussvc.comms.named_certificate import load_named_certificate
+from clussvc.consensus.transport.authority import new_signing_request
+from clussvc.consensus.transport.key_ring import KeyRing
+from clussvc.consensus.transport.named_certificate import load_named_certificate
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.roles import Caller, Role, caller_by_certificate, caller_by_uid, find_role, operators_gid
 from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import OBJECT_NAMES
-from clussvc.comms.authority import Authority
+from clussvc.consensus.transport.authority import Authority
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.api_tokens import hash_of
 from tests.adapters.admin.conftest import AdminFixture

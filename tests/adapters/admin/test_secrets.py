@@ -12,10 +12,10 @@ import pytest
 
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.document import with_secrets
-from clussvc.codec import config_digest
-from clussvc.configdb.store import SqliteConfigStore
-from clussvc.global_update.secret_values import shown_quorum_path, texts_to_hide
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.states import ResourceState
+from clussvc.state.secret_values import shown_quorum_path, texts_to_hide
+from clussvc.system.codec import config_digest
 from cluster_cli.main import main
 from tests.cli.fake_access import marker
 

@@ -13,11 +13,17 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from clussvc.comms.heartbeats import HeartbeatNetwork
-from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FRAME_BYTES_MAX, FrameDecoder, FrameKind, encode_frame
+from clussvc.consensus.transport.heartbeats import HeartbeatNetwork
+from clussvc.consensus.transport.wire import (
+    ANONYMOUS_FRAME_BYTES_MAX,
+    FRAME_BYTES_MAX,
+    FrameDecoder,
+    FrameKind,
+    encode_frame,
+)
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.native import Heartbeats
+from clussvc.system.native import Heartbeats
 from tests.ports import free_port
 from tests.unit.native.reference import CONTENT, DATAGRAM_BYTES_MAX, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 

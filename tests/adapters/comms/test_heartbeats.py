@@ -13,12 +13,12 @@ from typing import cast
 
 import pytest
 
-from clussvc.comms.heartbeats import HeartbeatNetwork, multicast_group
-from clussvc.linux.clock import steady_ms
-from clussvc.membership.heartbeat import ReceivedHeartbeat
+from clussvc.consensus.transport.heartbeats import HeartbeatNetwork, multicast_group
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.native import Heartbeats
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat
+from clussvc.system.clock import steady_ms
+from clussvc.system.native import Heartbeats
 from tests.ports import free_port
 from tests.waiting import wait_until
 
@@ -28,9 +28,9 @@ N1, N2 = NodeId(1), NodeId(2)
 
 CHILD = """
 import sys, time
-from clussvc.comms.heartbeats import HeartbeatNetwork
-from clussvc.native import Heartbeats
-from clussvc.linux.clock import steady_ms
+from clussvc.consensus.transport.heartbeats import HeartbeatNetwork
+from clussvc.system.native import Heartbeats
+from clussvc.system.clock import steady_ms
 
 def now_ms():
     return steady_ms()

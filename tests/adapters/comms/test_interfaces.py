@@ -11,11 +11,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.comms.interfaces import InterfaceWatcher
+from clussvc.consensus.transport.interfaces import InterfaceWatcher
 from clussvc.core.events import InterfacesChanged
-from clussvc.linux.net.ping import REOPEN_S, SILENCE_S, Pinger
-from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId
+from clussvc.state.nodes.connectivity import LinkStatus
+from clussvc.system.net.ping import REOPEN_S, SILENCE_S, Pinger
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.suite("services")

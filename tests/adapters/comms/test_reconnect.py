@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.reconnect import SEARCH_MS, SEARCHED_MAX, Reconnector
+from clussvc.consensus.transport.reconnect import SEARCH_MS, SEARCHED_MAX, Reconnector
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from cluster_cli.lab.lab import Lab, eventually
@@ -62,7 +62,7 @@ def test_a_solicitation_completes_the_kernels_entry(tmp_path: Path) -> None:
             f"neighbour replace {gateway} dev eth0 nud incomplete",
             f"neighbour replace {neighbour} dev eth1 nud incomplete",
         )
-        program = f"from clussvc.linux.net.solicit import solicit; solicit('192.0.2.1'); solicit('{neighbour}')"
+        program = f"from clussvc.system.net.solicit import solicit; solicit('192.0.2.1'); solicit('{neighbour}')"
 
         def resolved() -> bool:
             completed = lab[1].run(sys.executable, "-c", program)

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms import stream_tcp
-from clussvc.comms.authority import Authority, fingerprint, only_certificate
-from clussvc.comms.request import request_join
-from clussvc.comms.stream_tcp import UNAUTHENTICATED_MAX
-from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
+from clussvc.consensus.transport import stream_tcp
+from clussvc.consensus.transport.authority import Authority, fingerprint, only_certificate
+from clussvc.consensus.transport.request import request_join
+from clussvc.consensus.transport.stream_tcp import UNAUTHENTICATED_MAX
+from clussvc.consensus.transport.wire import FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from tests.adapters.comms.test_stream_tcp import (
     TIMEOUT_S,

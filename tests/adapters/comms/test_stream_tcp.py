@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.authority import (
+from clussvc.consensus.transport.authority import (
     AdminIdentity,
     Authority,
     NodeIdentity,
@@ -25,10 +25,10 @@ from clussvc.comms.authority import (
     new_signing_request,
     signed_by,
 )
-from clussvc.comms.request import fetch_authorities, request_join
-from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
-from clussvc.comms.tls_connection import TlsConnection
-from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FrameKind, encode_frame
+from clussvc.consensus.transport.request import fetch_authorities, request_join
+from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
+from clussvc.consensus.transport.tls_connection import TlsConnection
+from clussvc.consensus.transport.wire import ANONYMOUS_FRAME_BYTES_MAX, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from tests.adapters.comms.tls_contexts import client_context, server_context
 from tests.ports import free_port
@@ -401,8 +401,8 @@ def test_an_evicted_node_is_notified(pair: tuple[Member, Member]) -> None:
 def test_members_connect_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, begins: str) -> None:
     """To a node with a wrong clock, all other certificates look expired or not yet valid."""
     wrong = datetime.fromisoformat(f"{begins}T00:00:00+00:00")
-    monkeypatch.setattr("clussvc.comms.authority.VALID_FROM", wrong)
-    monkeypatch.setattr("clussvc.comms.authority.today", lambda: wrong)
+    monkeypatch.setattr("clussvc.consensus.transport.authority.VALID_FROM", wrong)
+    monkeypatch.setattr("clussvc.consensus.transport.authority.today", lambda: wrong)
     authority = Authority.create(cluster_id="cid", cluster_name="TEST")
     one, two = Member(tmp_path / "1", authority, 1), Member(tmp_path / "2", authority, 2)
     try:
@@ -508,7 +508,7 @@ def test_a_certificate_of_another_cluster_is_reported_as_the_reason(tmp_path: Pa
 def test_a_returning_peer_is_dialled_without_a_pause(
     monkeypatch: pytest.MonkeyPatch, pair: tuple[Member, Member], tmp_path: Path, authority: Authority
 ) -> None:
-    monkeypatch.setattr("clussvc.comms.stream_tcp.DIAL_PAUSE_S", (3_600.0, 3_600.0))
+    monkeypatch.setattr("clussvc.consensus.transport.stream_tcp.DIAL_PAUSE_S", (3_600.0, 3_600.0))
     one, two = pair
     two.transport.stop()
     wait_until(lambda: not one.connected)
@@ -526,8 +526,8 @@ def test_a_large_cluster_dials_a_peer_as_soon_as_that_peer_connects(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, authority: Authority
 ) -> None:
     """The rate limit makes every cluster count as large, and the backoff last for an hour."""
-    monkeypatch.setattr("clussvc.comms.stream_tcp.DIAL_PAUSE_S", (3_600.0, 0.5))
-    monkeypatch.setattr("clussvc.comms.stream_tcp.DIALS_PER_S_MAX", 1 / 3_600)
+    monkeypatch.setattr("clussvc.consensus.transport.stream_tcp.DIAL_PAUSE_S", (3_600.0, 0.5))
+    monkeypatch.setattr("clussvc.consensus.transport.stream_tcp.DIALS_PER_S_MAX", 1 / 3_600)
     new, old = Member(tmp_path / "1", authority, 1), Member(tmp_path / "2", authority, 2)
     old.transport.start()
     new.transport.start()

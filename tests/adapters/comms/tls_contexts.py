@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ssl
 
-from clussvc import tls
+from clussvc.system import tls
 
 
 def server_context(*, certificate: str, key: str, authority: str, require_client: bool) -> ssl.SSLContext:

@@ -12,11 +12,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc import codec
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.admin.access import ConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.config import Config
 from clussvc.model.records import Selection
-from clussvc.ports import ConfigStore
+from clussvc.system import codec
 from tests.adapters.configdb.fake import MemoryConfigStore
 from tests.adapters.configdb.values import configs, entries_at, entry, numbered
 

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.compat.resource_events import group_left
 from clussvc.diagnostics.history import event_index, states
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.records import Author, Record
+from clussvc.model.sentences.resource_events import group_left
 from tests.adapters.configdb.test_outage_history import Node, rename
 
 

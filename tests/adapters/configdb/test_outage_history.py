@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.handlers.support.evidence import EvidenceCollector
-from clussvc.configdb import tables
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database import tables
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.diagnostics.history.states import recorded_states
 from clussvc.model.config import Group, Resource
 from clussvc.model.records import GAP, HistoryEntry, Record, ValueChange

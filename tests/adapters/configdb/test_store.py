@@ -18,10 +18,8 @@ from typing import Any
 import pytest
 from sqlalchemy import Engine, Table, event
 
-from clussvc import codec
-from clussvc.configdb import tables
-from clussvc.configdb.store import DatabaseFull, SqliteConfigStore
-from clussvc.global_update.format_versions import LATER_FIELDS
+from clussvc.consensus.database import tables
+from clussvc.consensus.database.store import DatabaseFull, SqliteConfigStore
 from clussvc.model.config import Config, FailoverRequest, FenceDevice, Group, JoinToken, Move, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId, ResourceId
@@ -31,6 +29,8 @@ from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.states import ResourceState
 from clussvc.model.voting.witness import Witness
+from clussvc.state.format_versions import LATER_FIELDS
+from clussvc.system import codec
 from tests.adapters.configdb.values import entries_at, entry, numbered
 
 

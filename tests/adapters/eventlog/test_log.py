@@ -16,11 +16,11 @@ from typing import Any
 import pytest
 import structlog
 
-from clussvc.eventlog import log as eventlog
-from clussvc.eventlog.log import ServiceLog, configure, record_to_log
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
+from clussvc.system.service_log import log as eventlog
+from clussvc.system.service_log.log import ServiceLog, configure, record_to_log
 
 MOVED = Record(
     name="group.moved",
@@ -192,7 +192,7 @@ def test_a_hung_disk_does_not_block_and_dropped_lines_are_reported(logs: Callabl
 def test_a_critical_line_is_written_before_the_process_ends(tmp_path: Path) -> None:
     program = (
         "import os, sys, pathlib, structlog\n"
-        "from clussvc.eventlog.log import configure\n"
+        "from clussvc.system.service_log.log import configure\n"
         "configure(pathlib.Path(sys.argv[1]))\n"
         "structlog.get_logger().critical('service.dies', because='a test')\n"
         "os._exit(3)\n"

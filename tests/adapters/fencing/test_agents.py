@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.fencing.agent_run import OUTPUT_BYTES_MAX, find_agent, run_agent
-from clussvc.fencing.agents import check_device, read_metadata, switch_off, switch_on
 from clussvc.model.errors import ClusterError
+from clussvc.monitor.fencing.agent_run import OUTPUT_BYTES_MAX, find_agent, run_agent
+from clussvc.monitor.fencing.agents import check_device, read_metadata, switch_off, switch_on
 
 METADATA = """<?xml version="1.0" ?>
 <resource-agent name="fence_test" shortdesc="A test">

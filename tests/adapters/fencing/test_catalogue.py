@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.fencing.agents import read_metadata
-from clussvc.fencing.catalogue import installed_agents
+from clussvc.monitor.fencing.agents import read_metadata
+from clussvc.monitor.fencing.catalogue import installed_agents
 
 pytestmark = pytest.mark.skipif(not Path("/usr/sbin/fence_ipmilan").exists(), reason="needs the package fence-agents")
 

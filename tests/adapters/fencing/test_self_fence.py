@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods, problem_of
 from clussvc.model.errors import ClusterError
+from clussvc.monitor.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods, problem_of
 
 
 def test_entries() -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.fencing.watchdog import Watchdog
+from clussvc.monitor.fencing.watchdog import Watchdog
 
 DEVICE = Path("/dev/watchdog0")
 STATE = Path("/sys/class/watchdog/watchdog0/state")

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.fencing.watchdog import Watchdog
 from clussvc.model.errors import ClusterError
+from clussvc.monitor.fencing.watchdog import Watchdog
 
 SOURCE = Path(__file__).with_name("stand_in.c")
 RESET = 99
@@ -20,7 +20,7 @@ RESET = 99
 
 PROGRAM = """
 import sys, time, pathlib
-from clussvc.fencing.watchdog import Watchdog, WatchdogFeeder
+from clussvc.monitor.fencing.watchdog import Watchdog, WatchdogFeeder
 class Clock:
     def now_ms(self):
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux import archives
-from clussvc.linux.archives import change_signature, pack, unpack
 from clussvc.model.errors import ClusterError
+from clussvc.system import archives
+from clussvc.system.archives import change_signature, pack, unpack
 
 
 @pytest.fixture

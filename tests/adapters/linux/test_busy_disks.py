@@ -9,13 +9,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.linux.storage import reserved_disks, retries
-from clussvc.linux.storage.protocols import scsi
-from clussvc.linux.storage.protocols.scsi_generic import SG_IO, ScsiCommand
-from clussvc.linux.storage.reservations import NVME_ID, PREEMPT_ABORT, Reservations
-from clussvc.linux.storage.reserved_disks import confirm, holds, take_over
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.disk import layers
+from clussvc.system.storage import reserved_disks, retries
+from clussvc.system.storage.protocols import scsi
+from clussvc.system.storage.protocols.scsi_generic import SG_IO, ScsiCommand
+from clussvc.system.storage.reservations import NVME_ID, PREEMPT_ABORT, Reservations
+from clussvc.system.storage.reserved_disks import confirm, holds, take_over
 from tests.adapters.linux.test_reserved_disks import MINE, OTHER_NODE, seen_by
 from tests.adapters.quorum.fake_disks import KernelDisk
 

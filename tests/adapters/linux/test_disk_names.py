@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.linux.storage import volumes
-from clussvc.linux.storage.disk_names import DiskNames
+from clussvc.system.storage import volumes
+from clussvc.system.storage.disk_names import DiskNames
 
 DEVICES = {
     "sda": {"device/wwid": "naa.1"},

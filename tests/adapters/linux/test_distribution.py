@@ -7,17 +7,17 @@ from pathlib import Path
 import pytest
 
 from clussvc.diagnostics.validate.host.needs import node_needs
-from clussvc.linux.host import distribution
-from clussvc.linux.host.distribution import Family, detect
-from clussvc.resources.sdk.validation import call_ready
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_ready
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.messaging.installation import rabbitmq_directory
 from clussvc.resources.types.messaging.message_queuing import MessageQueuing
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
 from clussvc.resources.types.transactions import distributed_transaction_coordinator as coordinator
 from clussvc.resources.types.vm.emulator import qemu
 from clussvc.resources.types.vm.virtual_machine import VirtualMachine
+from clussvc.system.host import distribution
+from clussvc.system.host.distribution import Family, detect
 from cluster_cli.lab import sandbox
 from cluster_cli.lab.lab import Lab, LabError
 from tests.unit.groups.samples import cluster, group, resource
@@ -174,7 +174,7 @@ def test_host_validation_knows_the_units_of_every_distribution(tmp_path, release
 
 def test_rabbitmq_of_suse_is_found_after_installation_and_upgrade(tmp_path, monkeypatch):
     monkeypatch.setattr(distribution, "ROOT", tmp_path)
-    monkeypatch.setattr("clussvc.resources.types.needs._SYSTEM_PREFIXES", (str(tmp_path),))
+    monkeypatch.setattr("clussvc.plugin.types.needs._SYSTEM_PREFIXES", (str(tmp_path),))
     assert "install the package rabbitmq-server" in MessageQueuing.ready({})[0]
     old = tmp_path / "usr/lib64/rabbitmq/lib/rabbitmq_server-3.8.9"
     make_root(tmp_path, "sles", old / "sbin/rabbitmq-server")

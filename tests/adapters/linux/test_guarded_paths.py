@@ -15,10 +15,10 @@ from pathlib import Path, PurePath
 
 import pytest
 
-from clussvc.linux.files import locked_directory, replace_file, sync_directory
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.guarded.path import READ_BYTES_MAX
-from clussvc.linux.guarded.trees import DEPTH_MAX
+from clussvc.system.files import locked_directory, replace_file, sync_directory
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.guarded.path import READ_BYTES_MAX
+from clussvc.system.guarded.trees import DEPTH_MAX
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="files of another user need root")
 

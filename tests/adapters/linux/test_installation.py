@@ -8,13 +8,13 @@ import venv
 
 import pytest
 
-from clussvc.linux.process import installation
-from clussvc.linux.process.installation import InstalledFiles
+from clussvc.system.process import installation
+from clussvc.system.process.installation import InstalledFiles
 from cluster_cli.lab.lab import REPOSITORY
 
 PROGRAM = """
 import subprocess, sys
-from clussvc.linux.process.installation import installed_prefix, releases, resolve_own_release
+from clussvc.system.process.installation import installed_prefix, releases, resolve_own_release
 resolve_own_release()
 subprocess.run(["ln", "-sfn", "2", sys.argv[1]], check=True)
 import late

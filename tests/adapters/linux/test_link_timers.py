@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from clussvc.linux.net.link_timers import timers_below
+from clussvc.system.net.link_timers import timers_below
 from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage.lock_protection import enforces_locks, lock_protects
-from clussvc.linux.storage.mounts import mounts
+from clussvc.system.storage.lock_protection import enforces_locks, lock_protects
+from clussvc.system.storage.mounts import mounts
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 
-from clussvc.linux.process.programs import communicate
 from clussvc.monitor.process.spawner import ManagedProcess
+from clussvc.system.process.programs import communicate
 
 LIMIT_MS = 2**32 - 1
 

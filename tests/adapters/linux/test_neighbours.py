@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from clussvc.linux.net.neighbours import Neighbour
+from clussvc.system.net.neighbours import Neighbour
 from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.net import netlink, rtnetlink
-from clussvc.linux.net.rtnetlink import Address
+from clussvc.system.net import netlink, rtnetlink
+from clussvc.system.net.rtnetlink import Address
 from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [

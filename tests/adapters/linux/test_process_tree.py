@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from clussvc.linux.process import tree
+from clussvc.system.process import tree
 
 
 @contextmanager

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from clussvc.diagnostics.validate.machines import reservation_findings
-from clussvc.linux.storage.reservations import Reservations
-from clussvc.linux.storage.reserved_disks import confirm, holds, key_of, reports_reservations, take_over, whole_disk
-from clussvc.linux.storage.volumes import split_name
 from clussvc.model.errors import ClusterError
+from clussvc.system.storage.reservations import Reservations
+from clussvc.system.storage.reserved_disks import confirm, holds, key_of, reports_reservations, take_over, whole_disk
+from clussvc.system.storage.volumes import split_name
 from tests.adapters.quorum.fake_disks import KernelDisk
 
 MINE, OTHER_NODE, STRANGER = key_of("disk", "NODE1"), key_of("disk", "NODE2"), key_of("another", "NODE2")

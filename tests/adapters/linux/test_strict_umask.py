@@ -5,7 +5,7 @@ import os
 import pytest
 
 from clussvc.admin import server
-from clussvc.linux.guarded import GuardedPath
+from clussvc.system.guarded import GuardedPath
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from clussvc.linux.syscalls import memfd_create, pidfd_getfd, pidfd_open, pidfd_send_signal
+from clussvc.system.syscalls import memfd_create, pidfd_getfd, pidfd_open, pidfd_send_signal
 
 
 def test_pidfd_signals_a_process_and_reports_its_exit():

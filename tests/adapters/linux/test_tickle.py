@@ -13,7 +13,7 @@ from ipaddress import ip_address
 import pysyncobj  # noqa: F401 -- it changes the module socket, as it does in the service
 import pytest
 
-from clussvc.linux.net import tcp_sockets, tickle
+from clussvc.system.net import tcp_sockets, tickle
 from cluster_cli.lab.lab import eventually
 from tests.adapters.quorum.tgt_target import NamespaceThread
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage import volumes
 from clussvc.model.errors import ClusterError
+from clussvc.system.storage import volumes
 
 
 class Lvm:

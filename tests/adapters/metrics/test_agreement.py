@@ -6,12 +6,12 @@ import json
 
 import pytest
 
+from clussvc.admin.metrics.server import MetricsServer
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetMaintenanceMode, SetResourceWarning
-from clussvc.metrics.server import MetricsServer
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.view import Channel, LinkFault
+from clussvc.state.updates import SetMaintenanceMode, SetResourceWarning
 from cluster_cli.lab.cluster import run_cli
 from tests.adapters.metrics.test_server import add, ask, samples
 from tests.cli.fake_access import FakeAccess

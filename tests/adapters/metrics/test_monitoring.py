@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from clussvc.metrics.server import MetricsServer
-from clussvc.resources.types.manifests import Manifest
+from clussvc.admin.metrics.server import MetricsServer
+from clussvc.resources.manifests import Manifest
 from tests.adapters.metrics.test_server import add, ask
 from tests.cli.fake_access import FakeAccess
 from tests.ports import free_port

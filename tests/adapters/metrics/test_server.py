@@ -10,11 +10,11 @@ from dataclasses import replace
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from clussvc.global_update.updates import CreateGroup, CreateResource, MoveGroup, OfflineResource, OnlineGroup
-from clussvc.metrics import server as metrics_server
-from clussvc.metrics.server import MetricsServer
+from clussvc.admin.metrics import server as metrics_server
+from clussvc.admin.metrics.server import MetricsServer
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause
+from clussvc.state.updates import CreateGroup, CreateResource, MoveGroup, OfflineResource, OnlineGroup
 from tests.cli.fake_access import FakeAccess
 
 NASTY = 'W"E\\B <b>{x="1"} שלום 網'

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.metrics.switch import MetricsSwitch
+from clussvc.admin.metrics.switch import MetricsSwitch
 from tests.adapters.metrics.test_monitoring import until
 from tests.adapters.metrics.test_server import ask
 from tests.cli.fake_access import FakeAccess

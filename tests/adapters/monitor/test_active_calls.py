@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.monitor_messages import MonitorDied
-from clussvc.monitor.calls.active_calls import is_busy
+from clussvc.plugin.monitor_link.active_calls import is_busy
 from tests.adapters.resources.conftest import Driver, spec
 from tests.waiting import wait_until
 
@@ -108,7 +108,7 @@ def test_busy_is_distinguished_from_hung(used, busy) -> None:
 def test_a_full_disk_does_not_kill_the_monitor(tmp_path, steps):
     program = f"""
 import os
-from clussvc.monitor.calls.active_calls import ActiveCalls
+from clussvc.plugin.monitor_link.active_calls import ActiveCalls
 assert 0 == os.system("mount -t tmpfs -o size=64k none {tmp_path}")
 path, fill = "{tmp_path}/calls", lambda: os.system("cat /dev/zero >{tmp_path}/fill")
 {steps}

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import MonitorDied, TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.types.needs import missing
+from clussvc.system.process.cgroups import ControlGroup, own_group
 from tests.adapters.resources.conftest import COMMAND, Driver, alive, read_pid, spec, wait_until
 
 
@@ -219,7 +219,7 @@ def test_without_cgroups_processes_are_found_by_their_tags(tmp_path: Path) -> No
 @needs_groups
 def test_unusable_cgroups_are_reported() -> None:
     """An unprivileged user may not create cgroups here."""
-    program = "from clussvc.linux.process.cgroups import ControlGroup, own_group; own_group()"
+    program = "from clussvc.system.process.cgroups import ControlGroup, own_group; own_group()"
     words = ("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", sys.executable, "-c", program)
     done = subprocess.run(words, capture_output=True, text=True)
     assert "control groups cannot be used" in done.stderr and "may not create cgroups" in done.stderr

@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux import archives
 from clussvc.model.monitor_messages import (
     CheckpointSpec,
     EventReported,
@@ -23,6 +22,7 @@ from clussvc.model.monitor_messages import (
     WarningChanged,
 )
 from clussvc.model.states import ResourceState
+from clussvc.system import archives
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 
 SLEEP = spec("app", "Generic Application", CommandLine="sleep 1000")

@@ -23,8 +23,8 @@ from tests.adapters.resources.conftest import Driver, spec
 
 SLOW = """
 import os, subprocess
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.types.base import ResourceType
 
 class Slow(ResourceType):
     info = ResourceTypeInfo(

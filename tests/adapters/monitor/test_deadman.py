@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -27,8 +26,9 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
 )
 from clussvc.model.states import ResourceState
-from clussvc.monitor.client.connection import COMMANDS_MAX
-from clussvc.monitor.protocol import command_codec
+from clussvc.plugin.monitor_link.connection import COMMANDS_MAX
+from clussvc.plugin.monitor_link.protocol import command_codec
+from clussvc.system.syscalls import boottime_ms
 from tests.adapters.resources.conftest import COMMAND, Driver, alive, marked, read_pid, spec, wait_until
 
 HANG_HARD = """
@@ -274,7 +274,7 @@ def test_a_monitor_that_cannot_start_is_reported(tmp_path: Path) -> None:
 
 def test_the_report_names_the_error_of_a_monitor_that_dies_at_its_start(tmp_path: Path) -> None:
     program = (
-        "from clussvc.linux import syscalls; syscalls._PR_SET_CHILD_SUBREAPER = -1;"
+        "from clussvc.system import syscalls; syscalls._PR_SET_CHILD_SUBREAPER = -1;"
         "from clussvc.service.monitor_main import main; main()"
     )
     log = tmp_path / "run" / "monitor.log"

@@ -11,13 +11,13 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.states import StateChangeReason
 from clussvc.monitor import entry_points
-from clussvc.monitor.calls.active_calls import ActiveCalls
 from clussvc.monitor.calls.workers import CallPool
 from clussvc.monitor.checkpoints import CheckpointManager
 from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.monitor.resource_slot import ResourceSlot
+from clussvc.plugin.monitor_link.active_calls import ActiveCalls
 from tests.adapters.resources.conftest import spec, wait_until
 
 

@@ -10,11 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.syscalls import arm_boottime_timer, boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired, LeaseExtended, MonitorReport
-from clussvc.monitor.failsafe import deadman, lease_shm
+from clussvc.monitor.failsafe import deadman
 from clussvc.monitor.failsafe.deadman import Deadman, LeaseExpiry
-from clussvc.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
+from clussvc.plugin.monitor_link import lease_shm
+from clussvc.plugin.monitor_link.lease_shm import SharedLease, make_lease_memory
+from clussvc.system.syscalls import arm_boottime_timer, boottime_ms
 from tests.adapters.resources.conftest import Driver, wait_until
 
 LEASE_MS = 2_000

@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired
 from clussvc.model.states import ResourceState
 from clussvc.monitor.failsafe.fence_record import last_self_fence
+from clussvc.system.syscalls import boottime_ms
 from tests.adapters.monitor.test_self_fence import fenced_by
 from tests.adapters.resources.conftest import Driver, spec, wait_until
 

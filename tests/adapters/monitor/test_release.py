@@ -14,10 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process import cgroups, exiting
-from clussvc.linux.process.tree import kill_all, started_at
-from clussvc.linux.storage.mounts import mounts
-from clussvc.linux.syscalls import boottime_ms
+from clussvc.groups.resources.monitor_session import ResourcesReleased
 from clussvc.model.monitor_messages import (
     BringOnline,
     DeadmanFired,
@@ -30,12 +27,15 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.settings import auto_timing
 from clussvc.model.states import ResourceState
 from clussvc.monitor.client import leftovers
-from clussvc.monitor.client.connection import MonitorClient
 from clussvc.monitor.client.leftovers import Leftovers
 from clussvc.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
-from clussvc.resource_manager.monitor_session import ResourcesReleased
+from clussvc.plugin.monitor_link.connection import MonitorClient
 from clussvc.service.workers.health_probe import count_processes
+from clussvc.system.process import cgroups, exiting
+from clussvc.system.process.tree import kill_all, started_at
+from clussvc.system.storage.mounts import mounts
+from clussvc.system.syscalls import boottime_ms
 from tests.adapters.resources.conftest import COMMAND, WAIT_S, Driver, alive, read_pid, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
 from tests.unit.global_update.world import three_nodes

@@ -406,8 +406,8 @@ def test_every_entry_point_knows_why_it_is_called(driver: Driver, tmp_path: Path
 
 
 LEADER = """
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.types.type_info import ResourceTypeInfo
+from clussvc.plugin.types.base import ResourceType
 
 class Leader(ResourceType):
     info = ResourceTypeInfo(name="Leader", description="Leads.")

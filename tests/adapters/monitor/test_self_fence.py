@@ -7,11 +7,11 @@ import sys
 import threading
 from pathlib import Path
 
-from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired
 from clussvc.model.states import ResourceState
 from clussvc.monitor.failsafe.fence_record import last_self_fence
 from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.system.syscalls import boottime_ms
 from tests.adapters.resources.conftest import COMMAND, Driver, marked, spec, wait_until
 
 SLOW_END = """
@@ -112,7 +112,7 @@ import sys, time
 from pathlib import Path
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LeaseExtended, MonitorCommandRefused, TakeOffline
-from clussvc.linux.syscalls import boottime_ms
+from clussvc.system.syscalls import boottime_ms
 from tests.adapters.resources.conftest import Driver, spec
 from tests.adapters.monitor.test_self_fence import fenced_by
 driver = Driver(Path({str(run)!r}), command=fenced_by(Path({str(mark)!r}), 200)).start()

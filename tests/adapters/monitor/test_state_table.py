@@ -12,7 +12,7 @@ import pytest
 from clussvc.model.monitor_messages import CloseResource, OpenResource
 from clussvc.monitor.calls import timeouts
 from clussvc.monitor.runner import ResourceMonitor
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from tests.adapters.resources.conftest import spec, wait_until
 
 

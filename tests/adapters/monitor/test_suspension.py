@@ -15,9 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.cgroups import ControlGroup, group_of_process, is_frozen_process, own_group
-from clussvc.linux.process.procfs import describe_state
-from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import (
     BringOnline,
     CloseResource,
@@ -33,6 +30,9 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
+from clussvc.system.process.cgroups import ControlGroup, group_of_process, is_frozen_process, own_group
+from clussvc.system.process.procfs import describe_state
+from clussvc.system.syscalls import boottime_ms
 from tests.adapters.monitor.test_cgroups import WITHOUT_GROUPS
 from tests.adapters.resources.conftest import COMMAND, Driver, alive, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
@@ -42,11 +42,11 @@ ONLINE, OFFLINE, FAILED = ResourceState.ONLINE, ResourceState.OFFLINE, ResourceS
 
 TYPES = """
 import os, threading, time
-from clussvc.linux.process.cgroups import is_frozen_process
+from clussvc.system.process.cgroups import is_frozen_process
 from clussvc.monitor.suspension import shared_files
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application.generic_application import GenericApplication
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.types.base import ResourceType
 
 shared_files.SHARED_FILE_SYSTEMS += ("ext2",)
 

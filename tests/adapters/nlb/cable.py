@@ -14,7 +14,7 @@ from ipaddress import IPv4Address
 from types import TracebackType
 from typing import Self
 
-from clussvc.linux.net import arp
+from clussvc.system.net import arp
 from tests.adapters.quorum.tgt_target import NamespaceThread
 
 HERE_MAC = "52:54:00:00:00:01"

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.nlb.filter.binding import XdpFilter
+from clussvc.system.packet_filter.binding import XdpFilter
 
 
 @pytest.fixture

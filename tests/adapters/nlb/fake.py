@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Mapping
 
 from clussvc.model.errors import ClusterError
-from clussvc.nlb.filter.binding import TCP, example_frame
 from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.filter_table import DEFAULT_RULE, FilterTable, Flow, FrameDecision, FrameVerdict, Reason
 from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets
+from clussvc.system.packet_filter.binding import TCP, example_frame
 from tests.packets.native_filter import NativeFilter
 
 

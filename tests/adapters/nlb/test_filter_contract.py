@@ -9,9 +9,9 @@ from ipaddress import ip_address
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.packets.filter_table import FrameVerdict, Reason, RuleBuckets
 from clussvc.nlb.packets.rule_counters import Packets
+from clussvc.system.packet_filter.binding import XdpFilter
 from tests.adapters.nlb.conftest import Wire
 from tests.adapters.nlb.fake import FakeFilter
 from tests.packets.frames import ACK, FIN, RST, Packet

@@ -15,8 +15,8 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.nlb.mac import BROADCAST_MAC
-from clussvc.nlb.nic.heartbeat_socket import HeartbeatSocket
 from clussvc.nlb.protocol.heartbeat import ETHERTYPE, frame
+from clussvc.resources.types.nlb.nic.heartbeat_socket import HeartbeatSocket
 from tests.waiting import wait_until
 
 pytestmark = [

@@ -18,15 +18,15 @@ from typing import Any
 
 import pytest
 
-from clussvc.linux.net.rtnetlink import links
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId, ResourceId
 from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
-from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.mac import OperationMode
-from clussvc.nlb.nic import interface as nic
-from clussvc.nlb.nic import sysctl
 from clussvc.nlb.protocol.heartbeat import MembershipHeartbeat, encode, frame
+from clussvc.resources.types.nlb.host.control_socket import HostConnection
+from clussvc.resources.types.nlb.nic import interface as nic
+from clussvc.resources.types.nlb.nic import sysctl
+from clussvc.system.net.rtnetlink import links
 from tests.adapters.nlb.cable import THERE_MAC, Cable, SnoopingCable, TapCable
 from tests.waiting import wait_until
 
@@ -91,7 +91,15 @@ class Process:
         self.log = (directory / f"log-{resource}").open("wb")
         self.popen: subprocess.Popen[bytes] = cable.here.call(
             subprocess.Popen,
-            [sys.executable, "-m", "clussvc.nlb.host.main", "--resource", resource, "--interface", interface],
+            [
+                sys.executable,
+                "-m",
+                "clussvc.resources.types.nlb.host.main",
+                "--resource",
+                resource,
+                "--interface",
+                interface,
+            ],
             env={**os.environ, "CLUSSVC_RUN": str(directory / "monitor")},
             stdout=self.log,
             stderr=self.log,

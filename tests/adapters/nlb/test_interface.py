@@ -17,8 +17,8 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
 from clussvc.nlb.mac import mac_text
-from clussvc.nlb.nic import interface, sysctl
-from clussvc.nlb.nic.arp_responder import ArpResponder
+from clussvc.resources.types.nlb.nic import interface, sysctl
+from clussvc.resources.types.nlb.nic.arp_responder import ArpResponder
 from tests.adapters.nlb.cable import HERE_MAC, Cable
 from tests.waiting import wait_until
 

@@ -12,10 +12,10 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 import pytest
 
 from clussvc.nlb.config.port_rule import parse_rule
-from clussvc.nlb.host.probe_connection import STATUS_BYTES_MAX, ProbeConnection
-from clussvc.nlb.host.probes import ProbeRunner
 from clussvc.nlb.mac import Address
 from clussvc.nlb.probe_health import HealthChange
+from clussvc.resources.types.nlb.host.probe_connection import STATUS_BYTES_MAX, ProbeConnection
+from clussvc.resources.types.nlb.host.probes import ProbeRunner
 
 HERE = IPv4Address("127.0.0.1")
 LIMIT_S = 20.0

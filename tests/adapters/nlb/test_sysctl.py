@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.net.rtnetlink import links
 from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
 from clussvc.nlb.mac import OperationMode
-from clussvc.nlb.nic import interface as nic
-from clussvc.nlb.nic import sysctl
-from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
+from clussvc.resources.types.nlb.network_load_balancing import NetworkLoadBalancing
+from clussvc.resources.types.nlb.nic import interface as nic
+from clussvc.resources.types.nlb.nic import sysctl
+from clussvc.system.net.rtnetlink import links
 from tests.adapters.nlb.cable import SnoopingCable
 from tests.waiting import wait_until
 

@@ -15,10 +15,10 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId
-from clussvc.nlb.filter import binding
-from clussvc.nlb.filter.binding import XdpFilter
-from clussvc.nlb.filter.netlink import xdp_programs
 from clussvc.nlb.packets.filter_table import FlowState, FlowTimes, FrameVerdict, Reason, RuleBuckets
+from clussvc.system.packet_filter import binding
+from clussvc.system.packet_filter.binding import XdpFilter
+from clussvc.system.packet_filter.netlink import xdp_programs
 from tests.adapters.nlb.conftest import Wire, ip
 from tests.packets import reference_filter
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet
@@ -388,7 +388,7 @@ def test_filter_is_detached_when_its_process_is_killed(kernel_filter: XdpFilter,
     del kernel_filter  # Needed only for its skip condition.
     program = (
         "import sys, time\n"
-        "from clussvc.nlb.filter.binding import XdpFilter\n"
+        "from clussvc.system.packet_filter.binding import XdpFilter\n"
         "from tests.packets.tables import table\n"
         "f = XdpFilter(); f.load(table()); f.attach(sys.argv[1])\n"
         "print('attached', flush=True); time.sleep(600)\n"

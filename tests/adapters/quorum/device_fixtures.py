@@ -12,9 +12,9 @@ from typing import Any, Literal
 
 import pytest
 
-from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.shared_file import create_file
+from clussvc.admin.access import QuorumDevice
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from tests.adapters.linux.multipath.fakes import Target
 from tests.adapters.quorum import kernel_target

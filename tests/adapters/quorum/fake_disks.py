@@ -12,8 +12,12 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import Literal
 
-from clussvc.linux.storage.protocols.scsi_generic import SG_IO, Ioctl, ScsiCommand
-from clussvc.linux.storage.reservations import (
+from clussvc.admin.access import Registrants
+from clussvc.consensus.devices.block_device import BlockDevice
+from clussvc.model.errors import ClusterError
+from clussvc.quorum.disk.layout import SECTOR_BYTES
+from clussvc.system.storage.protocols.scsi_generic import SG_IO, Ioctl, ScsiCommand
+from clussvc.system.storage.reservations import (
     CLEAR,
     NVME_ID,
     NVME_IO,
@@ -24,10 +28,6 @@ from clussvc.linux.storage.reservations import (
     RESERVE,
     NvmeCommand,
 )
-from clussvc.model.errors import ClusterError
-from clussvc.ports import Registrants
-from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum.disk.layout import SECTOR_BYTES
 from tests.adapters.quorum.reservations import CONFLICT, GOOD, Reservations
 
 NVME_CONFLICT = 0x4083

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.devices.discovery import DeviceFacts
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.consensus.disk.device_worker import check_identity
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.quorum.devices.discovery import DeviceFacts
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from clussvc.setup import quorum_choice
 from clussvc.setup.node_config import NodeConfig

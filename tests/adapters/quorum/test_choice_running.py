@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_SLOT_SECTOR,

@@ -15,9 +15,20 @@ from typing import Any
 
 import pytest
 
+from clussvc.admin.access import QuorumDevice
+from clussvc.consensus.devices import iscsi, shared_file
+from clussvc.consensus.devices.block_device import BlockDevice
+from clussvc.consensus.devices.discovery import ContainingFileSystem
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.iscsi import session_number
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.consensus.disk.device_worker import DeviceWorker
-from clussvc.linux.storage.protocols.scsi_generic import SG_IO, ScsiCommand
-from clussvc.linux.storage.reservations import (
+from clussvc.model.errors import ClusterError
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.quorum.disk.layout import Superblock, encode_superblock
+from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
+from clussvc.system.storage.protocols.scsi_generic import SG_IO, ScsiCommand
+from clussvc.system.storage.reservations import (
     CLEAR,
     NVME_ID,
     NVME_IO,
@@ -28,17 +39,6 @@ from clussvc.linux.storage.reservations import (
     RESERVE,
     NvmeCommand,
 )
-from clussvc.model.errors import ClusterError
-from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import iscsi, shared_file
-from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum.devices.discovery import ContainingFileSystem
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.iscsi import session_number
-from clussvc.quorum.devices.shared_file import create_file
-from clussvc.quorum.disk.layout import Superblock, encode_superblock
-from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
 from tests.adapters.quorum.device_fixtures import (
     SIZE_BYTES,
     Open,

@@ -10,8 +10,7 @@ from typing import Any
 
 import pytest
 
-from clussvc.model.errors import ClusterError
-from clussvc.quorum.devices.discovery import (
+from clussvc.consensus.devices.discovery import (
     block_used_by,
     candidates,
     examine,
@@ -23,8 +22,9 @@ from clussvc.quorum.devices.discovery import (
     storage_hints,
     swap_using,
 )
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.shared_file import create_file
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.shared_file import create_file
+from clussvc.model.errors import ClusterError
 from tests.adapters.quorum.device_fixtures import detach
 from tests.adapters.quorum.device_fixtures import loop_over as attach_loop
 

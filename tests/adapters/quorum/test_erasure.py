@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.consensus.disk.device_worker import check_identity
 from clussvc.consensus.disk.erasure import erase_released
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum
-from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, decode_superblock, encode_superblock
 from clussvc.service.workers.disk_eraser import DiskEraser
 from clussvc.setup.quorum_choice import QuorumRequest, choose, opener

@@ -9,14 +9,19 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.devices import file_share_witness as module
+from clussvc.consensus.devices.discovery import file_system_of, mount_source_of
+from clussvc.consensus.devices.file_share_witness import (
+    FileShareWitness,
+    WitnessWriter,
+    not_independent_reason,
+    server_of,
+)
+from clussvc.consensus.devices.file_share_witness import prepare as prepare_witness
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.voting.witness import Witness
-from clussvc.quorum.devices import file_share_witness as module
-from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
-from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter, not_independent_reason, server_of
-from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 from clussvc.service.workers.witness import WitnessManager

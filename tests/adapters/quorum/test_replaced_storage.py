@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.file_share_witness import FileShareWitness, WitnessWriter
+from clussvc.consensus.devices.file_share_witness import prepare as prepare_witness
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.voting.witness import Witness
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
-from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
-from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 from clussvc.service.workers.witness import WitnessManager

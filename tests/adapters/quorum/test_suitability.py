@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.devices.discovery import DeviceFacts
 from clussvc.consensus.disk.device_worker import DeviceWorker, check_identity
 from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
-from clussvc.quorum.devices.discovery import DeviceFacts
 from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,

@@ -16,24 +16,24 @@ from typing import ClassVar
 
 import pytest
 
+from clussvc.admin.access import Outcome, OutcomeKind
+from clussvc.consensus.devices import type_device
+from clussvc.consensus.devices.factory import open_device
+from clussvc.consensus.devices.type_device import TypeDevice, TypeProcess
+from clussvc.consensus.devices.type_protocol import Done, Lost, Release, TypeUrl, frame, parse_url
 from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.device_worker import DeviceWorker
 from clussvc.consensus.disk.thread import DiskLogThread
-from clussvc.framing import LENGTH
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LOOPBACK, disk_timing
-from clussvc.ports import Outcome, OutcomeKind
-from clussvc.quorum.devices import type_device
-from clussvc.quorum.devices.factory import open_device
-from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
-from clussvc.quorum.devices.type_protocol import Done, Lost, Release, TypeUrl, frame, parse_url
 from clussvc.quorum.disk import messages
 from clussvc.quorum.disk.layout import Superblock, encode_superblock
 from clussvc.quorum.disk.messages import DiskFailed, DiskLeaseRenewed, DiskRequest, Read, Register, Write
 from clussvc.service.quorum_type_main import QuorumTypeServer
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import QuorumRequest, choose
+from clussvc.system.framing import LENGTH
 from tests.adapters.quorum.device_fixtures import sector
 from tests.adapters.quorum.type_site import install, install_locked_file
 from tests.waiting import wait_until
@@ -43,8 +43,8 @@ CLUSTER = "c" * 32
 ODD = """
 import os, threading, time
 
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.quorum import OwnedElsewhere, QuorumType
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.types.quorum import OwnedElsewhere, QuorumType
 
 
 class Odd(QuorumType):
@@ -258,7 +258,7 @@ def test_a_killed_service_releases_the_quorum(site: Path, tmp_path: Path) -> Non
     """The type's process notices that the connection has closed."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     code = (
-        "import sys, time; from clussvc.quorum.devices.factory import open_device;"
+        "import sys, time; from clussvc.consensus.devices.factory import open_device;"
         f"d = open_device({place!r}, initiator='', timeout_ms=5000);"
         "print(d._process.pid, flush=True); time.sleep(60)"
     )

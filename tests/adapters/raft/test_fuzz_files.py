@@ -18,7 +18,7 @@ from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.model.errors import ClusterError
-from clussvc.native import crc32c
+from clussvc.system.native import crc32c
 
 pytestmark = pytest.mark.suite("exhaustive")
 

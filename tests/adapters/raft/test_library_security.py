@@ -18,8 +18,8 @@ import pysyncobj.transport as library_transport
 import pytest
 from pysyncobj import SyncObj, SyncObjConf
 
-from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, ANONYMOUS_KINDS, FrameDecoder, FrameKind
 from clussvc.consensus.raft import wire
+from clussvc.consensus.transport.wire import ANONYMOUS_FRAME_BYTES_MAX, ANONYMOUS_KINDS, FrameDecoder, FrameKind
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.pair import commands, ours
 from tests.ports import free_port

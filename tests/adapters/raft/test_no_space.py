@@ -10,7 +10,7 @@ import pytest
 
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity
 from clussvc.consensus.raft.persistence.storage import DiskStorage
-from clussvc.linux.space_reserve import RESERVE_BYTES, RESERVE_NAME, NoSpace, restore_reserve
+from clussvc.system.space_reserve import RESERVE_BYTES, RESERVE_NAME, NoSpace, restore_reserve
 
 IDENTITY = JournalIdentity(cluster_id="c", node_id=1, members=(1,), joining=False)
 FULL = OSError(errno.ENOSPC, "No space left on device")

@@ -13,8 +13,8 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import OpenResource, PropertyValue, ResourceSpec, SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.replicas import WalHistory
-from clussvc.monitor.client.connection import MonitorClient
-from clussvc.service.resource_types.standalone_monitor import COMMAND, StandaloneMonitor
+from clussvc.plugin.monitor_link.connection import MonitorClient
+from clussvc.plugin.monitor_link.standalone_monitor import COMMAND, StandaloneMonitor
 from cluster_cli.lab.cgroups import remove_groups
 from tests.waiting import wait_until
 

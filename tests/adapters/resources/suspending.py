@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.cgroups import freezer_problem
 from clussvc.model.monitor_messages import ResourceSpec
+from clussvc.system.process.cgroups import freezer_problem
 from tests.adapters.resources.conftest import alive, read_pid, spec, wait_until
 
 needs_freezer = pytest.mark.skipif(bool(freezer_problem()), reason="needs root and the cgroup v2 freezer")

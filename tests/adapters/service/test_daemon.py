@@ -21,7 +21,7 @@ from typing import Any
 import pytest
 
 from clussvc.admin.client import connect
-from clussvc.comms.authority import Authority, KeyPair, expiry_of, today
+from clussvc.consensus.transport.authority import Authority, KeyPair, expiry_of, today
 from cluster_cli.lab.cluster import run_cli
 from tests import preloaded
 from tests.cluster.timing import LONG_LEASE
@@ -410,7 +410,7 @@ def test_an_expired_certificate_is_renewed_by_the_running_service(one: Machine, 
     pair = KeyPair(certificate=(keys / "ca.pem").read_bytes(), key=(keys / "ca.key").read_bytes())
     authority = Authority(cluster_id=one.ask("cluster")["id"], pair=pair)
     one.stop()
-    monkeypatch.setattr("clussvc.comms.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
+    monkeypatch.setattr("clussvc.consensus.transport.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
     ended = authority.renew((keys / "node.pem").read_bytes())
     monkeypatch.undo()
     (keys / "node.pem").write_bytes(ended)

@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.fencing import slow_timeout_ms
-from clussvc.fencing.agents import read_metadata
-from clussvc.global_update.updates import RecordFencing
 from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.reports import no_quorum
+from clussvc.monitor.fencing.agents import read_metadata
 from clussvc.service.workers import fence_recorder
 from clussvc.service.workers.fencing import FencingManager
+from clussvc.state.updates import RecordFencing
 from tests.waiting import wait_until
 
 AGENT = """#!/bin/sh

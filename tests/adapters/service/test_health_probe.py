@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.states import HealthFault
 from clussvc.model.view import DisksView
+from clussvc.quorum.membership.node_health import NodeProbeResult
 from clussvc.service.workers import health_probe
 from clussvc.service.workers.health_probe import (
     JOINING_BYTES,

@@ -10,14 +10,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc import tls
-from clussvc.comms.authority import Authority, KeyPair, new_signing_request
-from clussvc.comms.key_ring import FORMER_MAX, all_secrets, member_contexts
-from clussvc.membership.key_rotation import RotationState, next_step
+from clussvc.consensus.transport.authority import Authority, KeyPair, new_signing_request
+from clussvc.consensus.transport.key_ring import FORMER_MAX, all_secrets, member_contexts
 from clussvc.model.errors import ClusterError
-from clussvc.native._native import Heartbeats
+from clussvc.quorum.membership.key_rotation import RotationState, next_step
 from clussvc.service.pki.key_rotation import KeyManager
 from clussvc.setup.bootstrap import write_keys
+from clussvc.system import tls
+from clussvc.system.native._native import Heartbeats
 
 
 @pytest.fixture

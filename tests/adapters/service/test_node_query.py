@@ -12,12 +12,12 @@ from clussvc.admin.client import connect
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
-from clussvc.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.service_log.lines import parse_log_lines, stamp
 from clussvc.model.view import Channel, LinkFault
+from clussvc.rollouts.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion
 from clussvc.service.queries import node_query
 from clussvc.service.resource_types.inspector import TypeInspector
 from tests.cli.fake_access import FakeAccess

@@ -11,11 +11,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.eventlog import system_log
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.reports import Severity
 from clussvc.service.main import main
 from clussvc.service.workers import notifications
+from clussvc.system.service_log import system_log
 from cluster_cli.lab.lab import eventually
 from tests.unit.groups.samples import cluster, group, resource
 

@@ -6,12 +6,12 @@ import time
 import pytest
 
 from clussvc import api
-from clussvc.operations.cluster import Failed
-from clussvc.operations.typed_state import from_json
-from clussvc.patching.node import earlier_jobs, job_main, jobs, packages
-from clussvc.patching.node.jobs import answer_patch
-from clussvc.patching.values.jobs import Action, HostFacts, JobRequest
-from clussvc.patching.values.runs import PATCH_TOPIC
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.typed_state import from_json
+from clussvc.model.patching.jobs import Action, HostFacts, JobRequest
+from clussvc.model.patching.runs import PATCH_TOPIC
+from clussvc.rollouts.patching.node import earlier_jobs, job_main, jobs, packages
+from clussvc.rollouts.patching.node.jobs import answer_patch
 from cluster_cli.lab.lab import eventually
 from tests.operations.harness import World
 

@@ -10,7 +10,7 @@ import pytest
 
 SAY = """
 import os, sys
-from clussvc.service.priority import reset_priority, raise_priority
+from clussvc.system.process.priority import reset_priority, raise_priority
 print("\\n".join(raise_priority(int(sys.argv[1]))))
 print("policy", os.sched_getscheduler(0), os.getpriority(os.PRIO_PROCESS, 0))
 reset_priority()
@@ -56,7 +56,7 @@ def test_priority_is_raised_and_reset(lease_ms: int, taken: str) -> None:
 
 def test_the_gil_switch_interval_is_short() -> None:
     """With Python's default, three busy threads kept the core waiting for 30 ms each time."""
-    code = "import sys; from clussvc.service.priority import raise_priority; raise_priority(500)"
+    code = "import sys; from clussvc.system.process.priority import raise_priority; raise_priority(500)"
     done = subprocess.run(
         [sys.executable, "-c", f"{code}; print(sys.getswitchinterval())"], capture_output=True, text=True, check=True
     )
@@ -66,7 +66,7 @@ def test_the_gil_switch_interval_is_short() -> None:
 
 CHANGE = """
 import os, threading
-from clussvc.service.priority import change_priority, raise_priority
+from clussvc.system.process.priority import change_priority, raise_priority
 def policies():
     threads = map(int, os.listdir("/proc/self/task"))
     return sorted((os.sched_getscheduler(each), os.getpriority(os.PRIO_PROCESS, each)) for each in threads)
@@ -110,7 +110,9 @@ def test_a_changed_lease_changes_the_priority_of_every_thread() -> None:
 @pytest.mark.parametrize(("shell", "nice"), [('exec "$@"', "-6"), ('"$@"; true', "0")], ids=["its own", "a shell's"])
 def test_the_session_gets_priority_only_if_the_service_leads_it(shell: str, nice: str) -> None:
     """A thread's nice value has no effect between sessions."""
-    code = "from clussvc.service.priority import *; print(raise_priority(500), open('/proc/self/autogroup').read())"
+    code = (
+        "from clussvc.system.process.priority import *; print(raise_priority(500), open('/proc/self/autogroup').read())"
+    )
     words = ["sh", "-c", shell, "-", sys.executable, "-c", code]
     said = subprocess.run(words, start_new_session=True, capture_output=True, text=True, check=True).stdout
     if "priority over others" in said:

@@ -8,8 +8,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import ConfigFile
-from clussvc.plugin.paths import remember_secret_files
-from clussvc.resources.sdk.secret_files import recorded_files
+from clussvc.plugin.paths import recorded_files, remember_secret_files
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.service.workers.sweeper import Sweeper
 from tests.unit.groups.samples import BUILT_IN_TYPES

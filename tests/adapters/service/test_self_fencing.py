@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.fencing import armed_record, machine
 from clussvc.model.config import Config, Node
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import CLOUD, LAN
+from clussvc.monitor.fencing import armed_record, machine
 from clussvc.service.runtime import SystemClock
 from clussvc.service.self_fencing.manager import SelfFencing
 from clussvc.setup.leftovers import release

@@ -15,7 +15,7 @@ from tests.adapters.quorum.type_site import install, install_marker_file
 
 ODD = """
 import os, time
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application.generic_application import GenericApplication
 
 class Odd(GenericApplication):

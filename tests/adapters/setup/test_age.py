@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from clussvc.setup.encryption import age
+from clussvc.service.backups.encryption import age
 
 PASSPHRASE = "correct hörse battery"
 SIZES = [0, 1, age.CHUNK_BYTES, age.CHUNK_BYTES + 1, 2 * age.CHUNK_BYTES]

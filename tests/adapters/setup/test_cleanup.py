@@ -14,8 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc import codec
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline
 from clussvc.model.config import Config
@@ -29,6 +28,7 @@ from clussvc.setup import leftovers
 from clussvc.setup.bootstrap import create_cluster, join_cluster, read_bootstrap, service_lock, write_bootstrap
 from clussvc.setup.cleanup import CleanupResult, force_cleanup
 from clussvc.setup.node_config import NodeConfig, cleanup_marker, read_node_config, write_node_config
+from clussvc.system import codec
 from tests.adapters.resources.conftest import alive, marked, read_pid, wait_until
 from tests.unit.groups.samples import cluster, node
 
@@ -252,7 +252,7 @@ def test_a_half_cleaned_node_cannot_join(tmp_path: Path) -> None:
 
 
 def token() -> str:
-    from clussvc.comms.join_token import ParsedJoinToken, make_token
+    from clussvc.consensus.transport.join_token import ParsedJoinToken, make_token
 
     return make_token(
         ParsedJoinToken(

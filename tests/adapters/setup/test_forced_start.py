@@ -7,8 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc import codec
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
 from clussvc.model.config import Config
@@ -20,6 +19,7 @@ from clussvc.setup.bootstrap import Bootstrap, read_bootstrap, write_bootstrap
 from clussvc.setup.forced_start import discard_overruled_log, force_quorum, reset_log
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import RollbackDetector
+from clussvc.system import codec
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER = "c" * 32

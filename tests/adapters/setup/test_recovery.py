@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.authority import Authority
-from clussvc.comms.key_ring import HISTORY_FILES
-from clussvc.global_update.apply.members import evict_node
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import EvictNode
+from clussvc.consensus.transport.authority import Authority
+from clussvc.consensus.transport.key_ring import HISTORY_FILES
 from clussvc.model.ids import ClusterId, NodeId
-from clussvc.setup.backup import Backup
+from clussvc.service.backups.backup import Backup
+from clussvc.service.backups.recovery import recover
 from clussvc.setup.bootstrap import next_boot, read_bootstrap
 from clussvc.setup.forced_start import read_stored
-from clussvc.setup.recovery import recover
+from clussvc.state.apply.members import evict_node
+from clussvc.state.result import Accepted
+from clussvc.state.updates import EvictNode
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER = "c" * 32

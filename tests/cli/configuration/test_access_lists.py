@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.commands.kinds import Setting
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.resources.types.shares.nfs import access, ganesha_conf
 from clussvc.resources.types.shares.smb_options.lines import share_lines
-from cluster_cli.commands.kinds import Setting
 from tests.cli.configuration import test_restore
 from tests.cli.importers.file_servers.support import of_type, planned
 

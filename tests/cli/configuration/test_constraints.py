@@ -7,11 +7,11 @@ import yaml
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.document import document_of
+from clussvc.admin.metrics.status import health_families
 from clussvc.admin.restore import steps
 from clussvc.admin.views.health import assess
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.global_update.updates import RestartResources, SetResourceProperties
-from clussvc.metrics.status import health_families
+from clussvc.state.updates import RestartResources, SetResourceProperties
 from cluster_cli.commands.administration.configuration import NOTHING_CHANGED
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 from tests.cli.configuration.test_undo import CANCELLED, CONFLICT, made

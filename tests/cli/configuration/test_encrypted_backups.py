@@ -15,11 +15,11 @@ import pytest
 
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.roles import Caller, Role
-from clussvc.comms.authority import Authority
+from clussvc.consensus.transport.authority import Authority
 from clussvc.model.ids import ClusterId
+from clussvc.service.backups.backup import KEYS, Backup, encrypt_backup, pack_backup
+from clussvc.service.backups.encryption import age
 from clussvc.service.main import main
-from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
-from clussvc.setup.encryption import age
 from cluster_cli.console.api import answer, call_service
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster

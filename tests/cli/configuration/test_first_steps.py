@@ -63,7 +63,7 @@ def test_node_add_waits_for_a_service_that_is_still_starting(tmp_path, monkeypat
     def start_service(connection, seconds):
         server.__enter__()
 
-    monkeypatch.setattr("cluster_cli.session._SessionConnection.sleep", start_service)
+    monkeypatch.setattr("clussvc.plugin.commands.session._SessionConnection.sleep", start_service)
     code = run_linux_style(["node", "add", "NODE4", "--wait", "--socket", socket])
 
     assert code == 0

@@ -6,8 +6,8 @@ from ipaddress import ip_network
 
 import pytest
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.keepalived import is_keepalived, translate
-from cluster_cli.session import CommandFailed
 
 NODES = ("lb1", "lb2", "lb3")
 GLOBALS = "global_defs { router_id LB2.example.com }\nglobal_defs { script_user nobody }\n"

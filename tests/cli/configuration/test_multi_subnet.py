@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.alternatives import IDLE_DETAIL
+from clussvc.state.resources.alternatives import IDLE_DETAIL
 from cluster_cli.main import main
 from tests.cli.configuration.test_restore import cluster
 

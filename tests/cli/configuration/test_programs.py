@@ -7,9 +7,9 @@ import pytest
 import yaml
 
 from clussvc.model.user_input.config_files import files_in
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.inputs import documents
 from cluster_cli.inputs.local_files import for_remote_user
-from cluster_cli.session import CommandFailed
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.configuration.test_values import apply

@@ -10,8 +10,8 @@ import pytest
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.operations.in_service import ServiceDriver
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import DeleteGroup
-from clussvc.setup.backup import KEYS, Backup, pack_backup
+from clussvc.service.backups.backup import KEYS, Backup, pack_backup
+from clussvc.state.updates import DeleteGroup
 from cluster_cli.inputs import documents
 from cluster_cli.inputs.history_time import locate
 from cluster_cli.main import execute

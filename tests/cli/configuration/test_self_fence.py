@@ -1,6 +1,6 @@
 """``cluster self-fence`` against nodes whose answers are made up."""
 
-from clussvc.global_update.updates import ReportSelfFencing
+from clussvc.state.updates import ReportSelfFencing
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 

@@ -4,8 +4,8 @@ import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_secrets
 from clussvc.admin.document.notes import ignored_values
-from clussvc.global_update.updates import CreateResource, SetResourceProperties
-from clussvc.setup.recovery import without_stale_state
+from clussvc.service.backups.recovery import without_stale_state
+from clussvc.state.updates import CreateResource, SetResourceProperties
 from tests.cli.fake_access import FakeAccess
 
 TASK = {"CommandLine": "true", "Schedule": "@daily"}

@@ -7,8 +7,8 @@ import pytest
 from clussvc.admin.client import connect
 from clussvc.admin.document import document_of
 from clussvc.admin.restore import steps
-from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.records import Author, Selection
+from clussvc.state.updates import SetResourceProperties
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 
 __all__ = ["cluster"]

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
-from clussvc.replication.restore_tests.values import RECORD, Record, Result
+from clussvc.model.resources.data.restore_tests import RECORD, Record, Result
 from tests.lab import browser
 from tests.lab.browser import choose, confirm, expect_text, press
 

@@ -8,9 +8,9 @@ import shlex
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
-from clussvc.global_update.updates import SetResourceWarning
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.state.updates import SetResourceWarning
 from tests.lab import browser
 from tests.lab.browser import choose, confirm, expect_text, open_page, press, save
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from clussvc.global_update.updates import EndedSuspension, ReportInterruption, ReportStall, ReportSuspensions
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
+from clussvc.state.updates import EndedSuspension, ReportInterruption, ReportStall, ReportSuspensions
 from tests.cli.console.test_operations_pages import RecentAccess
 from tests.cli.fake_console import fake_console
 from tests.lab import browser

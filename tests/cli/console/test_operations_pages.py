@@ -12,10 +12,10 @@ import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
+from clussvc.model.patching import settings as patching
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.known_settings import SETTINGS
-from clussvc.patching.values import settings as patching
-from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
+from clussvc.service.backups.backup import KEYS, Backup, encrypt_backup, pack_backup
 from tests.cli.fake_access import FakeAccess
 from tests.cli.fake_console import fake_console
 from tests.lab import browser

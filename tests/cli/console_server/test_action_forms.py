@@ -2,10 +2,10 @@
 
 import pytest
 
+from clussvc.admin.packages.discovery import manifest_of
 from clussvc.model.errors import ClusterError
-from clussvc.packages.discovery import manifest_of
-from clussvc.resources.types.manifests import BUILT_IN
-from cluster_cli.commands.actions import Action
+from clussvc.plugin.commands.actions import Action
+from clussvc.resources.manifests import BUILT_IN
 from cluster_cli.console import action_forms
 from cluster_cli.console.action_forms import forms_of
 

@@ -20,19 +20,19 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler
+from clussvc.admin.packages import discovery
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
 from clussvc.model.errors import ClusterError
-from clussvc.packages import discovery
+from clussvc.plugin.commands import declaration, kinds
+from clussvc.plugin.commands.declaration import all_commands, commands_of
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli import routing
-from cluster_cli.commands import declaration, kinds
-from cluster_cli.commands.declaration import all_commands, commands_of
 from cluster_cli.console import confinement
 from cluster_cli.console.api import answer, call_service
 from cluster_cli.console.calls import Call, key_of
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import program
 from tests.cli.fake_access import FakeAccess
 from tests.test_layers import MODULES

@@ -13,7 +13,7 @@ from clussvc.admin import console_sessions
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import (
+from clussvc.state.updates import (
     ExpectValue,
     RecordCertificate,
     RevokeCertificate,

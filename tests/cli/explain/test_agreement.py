@@ -12,9 +12,9 @@ from click.testing import CliRunner
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
-from clussvc.global_update import updates
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel, LinkFault
+from clussvc.state import updates
 from tests.adapters.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 from tests.cli.test_screens import PROGRAMS

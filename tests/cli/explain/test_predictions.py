@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
-from clussvc.global_update.updates import ReportUnready, SetResourceWarning
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.service.queries.node_query import NodeQueries
+from clussvc.state.updates import ReportUnready, SetResourceWarning
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.risks.test_confirmations import run, running

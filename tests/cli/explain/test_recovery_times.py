@@ -3,9 +3,9 @@
 import json
 from dataclasses import replace
 
+from clussvc.admin.metrics.status import health_families
 from clussvc.admin.server import AdminServer
 from clussvc.admin.views.health import assess
-from clussvc.metrics.status import health_families
 from clussvc.model.resources.starts import MEASURED_DELAY
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, Cluster, cluster

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from clussvc.model.user_input.text import NotUtf8
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.inputs import documents
-from cluster_cli.session import CommandFailed
 from tests.cli.http_api.support import served_api
 
 FILE = """\

@@ -7,10 +7,10 @@ import json
 import click.testing
 import pytest
 
-from clussvc import codec
 from clussvc.admin.server import AdminServer
 from clussvc.diagnostics.validate.redundancy import fencing_findings
 from clussvc.model.resources.probes import Activity
+from clussvc.system import codec
 from cluster_cli.commands.administration import importing
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.main import main

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers import expansion
 from cluster_cli.importers.file_servers.findings import Findings
 from cluster_cli.importers.file_servers.samba import syntax as samba
@@ -11,7 +12,6 @@ from cluster_cli.importers.file_servers.sources import Source
 from cluster_cli.importers.keepalived.syntax import Reader
 from cluster_cli.importers.pacemaker.cib import read_cib
 from cluster_cli.importers.pacemaker.formats.script import Script
-from cluster_cli.session import CommandFailed
 
 LONG = "x" * 1_000
 VALUES = f'<meta_attributes id="m"><nvpair name="a" value="{LONG}"/></meta_attributes>'

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.pacemaker.formats import to_cib
-from cluster_cli.session import CommandFailed
 from tests.cli.importers.support import SAMPLES, meaning
 
 CREATE = "pcs resource create a Dummy fake=1"

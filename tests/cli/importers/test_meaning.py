@@ -4,8 +4,8 @@ import re
 
 import pytest
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers import keepalived
-from cluster_cli.session import CommandFailed
 from tests.cli.configuration.test_keepalived import SCRIPT, instance
 from tests.cli.importers import test_command
 from tests.cli.importers.test_command import FEEDS, WEB

@@ -9,14 +9,14 @@ import pytest
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.apply.replicas.outdated_history import await_positions
-from clussvc.global_update.updates import ReportReplicaStatus
 from clussvc.groups.providers import mount_point_of
 from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.plugin.commands import templates
+from clussvc.plugin.commands.session import Session
 from clussvc.resources.types.mirror.exporter import metrics as mirror_families
-from cluster_cli import templates
+from clussvc.state.apply.replicas.outdated_history import await_positions
+from clussvc.state.updates import ReportReplicaStatus
 from cluster_cli.main import main
-from cluster_cli.session import Session
 from tests.cli.fake_access import FakeAccess
 
 DISKS = "NODE1=/dev/sdb,NODE2=/dev/sdc"
@@ -60,7 +60,7 @@ def files(run, access):
 
 @pytest.mark.parametrize("name", [each.name for each in templates.current_templates() if "disk" in each.values])
 def test_a_template_takes_a_mirror_in_place_of_its_disk(run, access, name):
-    declared = templates.find(name).values
+    declared = templates.find_template(name).values
     values = {key: REQUIRED.get(key, "/x") for key, each in declared.items() if each.default is None and key != "disk"}
     values |= {key: value for key, value in (("unit", "x"), ("disks", "x.img")) if key in declared}
 

@@ -16,7 +16,7 @@ WAITING_MODULES = (
     "clussvc.admin.handlers.operation",
     "clussvc.admin.operations.in_service",
     "cluster_cli.commands.diagnosis.insight",
-    "cluster_cli.session",
+    "clussvc.plugin.commands.session",
 )
 
 

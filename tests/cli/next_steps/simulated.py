@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.core.events import CommandArrived
-from clussvc.global_update.updates import SetResourceWarning
 from clussvc.model.records import EVERYTHING, NOBODY, HistoryEntry
+from clussvc.state.updates import SetResourceWarning
 from tests.cli.fake_access import FakeAccess
 from tests.simulation.components.scheduler import WALL_START_MS
 from tests.simulation.world import World

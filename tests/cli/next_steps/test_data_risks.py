@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import SetCheckpoints
-from clussvc.resource_manager.checkpoints import checkpoint_id
+from clussvc.state.resources.checkpoints import checkpoint_id
+from clussvc.state.updates import SetCheckpoints
 from tests.cli.next_steps.user import APP, NOT_CONFIRMED, SERVER, covers
 
 MOVES = ("cluster group move {app} n2", "cluster node drain n1", "cluster node stop n1")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import ReportReplicaStatus
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
+from clussvc.state.updates import ReportReplicaStatus
 from tests.cli.next_steps.user import APP, covers
 from tests.simulation.components.replicas import SimDatabase
 

@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from clussvc.autonomy.permits import PeersConsulted, Permit, permit_for
+from clussvc.groups.autonomy.permits import PeersConsulted, Permit, permit_for
 from clussvc.nlb import host_warnings
 from tests.cli.fake_nlb_host import BALANCING
 from tests.cli.next_steps.user import APP, covers

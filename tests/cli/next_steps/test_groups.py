@@ -6,7 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.resources.failures import IGNORED_FAILURE
+from clussvc.model.resources.resource_type import PropertyInfo
+from clussvc.service.resource_types.registration import _difference
+from clussvc.state.replication.takeover import TAKEOVER_CODES
+from clussvc.state.updates import (
     Batch,
     DenyFailover,
     ReportMissingTypes,
@@ -14,11 +19,6 @@ from clussvc.global_update.updates import (
     ReportUnready,
     RequestFailover,
 )
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
-from clussvc.model.resources.failures import IGNORED_FAILURE
-from clussvc.model.resources.resource_type import PropertyInfo
-from clussvc.replication.rules.takeover import TAKEOVER_CODES
-from clussvc.service.resource_types.registration import _difference
 from cluster_cli.output.overview import problem_lines
 from tests.cli.fake_access import marker
 from tests.cli.next_steps.user import APP, OTHER, SERVER, VALIDATE, covers

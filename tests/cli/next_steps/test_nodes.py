@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.core.events import WitnessChecked
-from clussvc.global_update.updates import CreateFenceDevice, ReportSelfFencing
 from clussvc.model.settings import VM
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.state.updates import CreateFenceDevice, ReportSelfFencing
 from tests.cli.fake_access import FakeAccess
 from tests.cli.next_steps.user import DEVICE, covers
 from tests.simulation.groups.test_unstable_nodes import crash, ignore_acknowledgements, pause, recover

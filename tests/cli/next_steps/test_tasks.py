@@ -10,9 +10,9 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.programs.task_runs import RUNS, Outcome, TaskRecord, TaskRun
 from clussvc.resources.types.task.exporter import metrics
+from clussvc.state.updates import SetResourceProperties
 from tests.cli.fake_access import FakeAccess
 from tests.cli.next_steps.user import covers
 from tests.operations.large_clusters import LargeCluster

@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
-from clussvc.global_update import updates
 from clussvc.model.settings import find_profile
+from clussvc.state import updates
 from tests.cli.next_steps.user import APP, DEVICE, SERVER, VALIDATE, covers
 from tests.suggested import copied
 

@@ -9,11 +9,11 @@ import sys
 import pytest
 
 from clussvc.admin.client import connect
+from clussvc.plugin.commands.output import impact
+from clussvc.plugin.commands.session import Session
 from cluster_cli.cluster_exe.execution import run_command
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.commands.services import moving
-from cluster_cli.output import impact
-from cluster_cli.session import Session
 from tests.cli.configuration.test_restore import cluster
 
 pytestmark = pytest.mark.suite("loopback")

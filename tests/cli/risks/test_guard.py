@@ -16,13 +16,13 @@ from clussvc.admin.roles import Role
 from clussvc.api.requests import ChangeType, QueryType, Start, StartType
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.signatures import argument_types
-from clussvc.global_update.updates import StopNode
 from clussvc.model.security.risks import RiskKind
+from clussvc.plugin.commands.session import ACCEPTED_BY_WINDOWS
 from clussvc.resources.types.postgresql.config.openings import hba_openings
+from clussvc.state.updates import StopNode
 from cluster_cli.http_api.routes import routes
 from cluster_cli.main import execute
 from cluster_cli.routing import run_linux_style
-from cluster_cli.session import ACCEPTED_BY_WINDOWS
 from tests.cli.console_server.test_commands import Page, call
 from tests.cli.http_api.support import served_api
 

@@ -9,7 +9,7 @@ import pytest
 from clussvc.admin.document import changes_to, document_of, with_aliases
 from clussvc.admin.server import AdminServer
 from clussvc.model.aliases import ALIASES, resolve_alias
-from clussvc.resources.types.catalogue import BUILT_IN, TypeCatalogue
+from clussvc.plugin.sdk.catalogue import BUILT_IN, TypeCatalogue
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 

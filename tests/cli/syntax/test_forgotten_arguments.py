@@ -12,9 +12,9 @@ from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
 from clussvc.api.support.signatures import argument_types
-from clussvc.codec import from_plain
-from clussvc.global_update.updates import Rename
 from clussvc.model.errors import ClusterError
+from clussvc.state.updates import Rename
+from clussvc.system.codec import from_plain
 from tests.cli.fake_access import FakeAccess
 
 GROUP = "PAYROLL-DB"

@@ -11,9 +11,9 @@ import pytest
 from clussvc.admin.client import ClusterClient
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import plain
+from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import SUBJECTS, common
 from cluster_cli.main import main
-from cluster_cli.session import Session
 from cluster_cli.verbs import program
 from tests.cli.fake_access import FakeAccess
 

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from cluster_cli.session import UsageError
+from clussvc.plugin.commands.session import UsageError
 from cluster_cli.verbs.session import LinuxSession
 
 PROBE = "import sys; from cluster_cli.verbs.waiting import waits_by_default; sys.exit(40 + waits_by_default())"

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.quorum.access import report_quorum_access
-from clussvc.global_update.updates import ReportQuorumAccess
+from clussvc.state.apply.quorum.access import report_quorum_access
+from clussvc.state.updates import ReportQuorumAccess
 from cluster_cli.commands.nodes.quorum import _witness_state
 from tests.cli.syntax.test_linux_style import access, run
 

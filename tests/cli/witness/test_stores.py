@@ -2,8 +2,8 @@
 
 import pytest
 
-from clussvc.global_update.secret_values import texts_to_hide, with_placeholder_secrets
-from clussvc.global_update.updates import SetWitnessCredential
+from clussvc.state.secret_values import texts_to_hide, with_placeholder_secrets
+from clussvc.state.updates import SetWitnessCredential
 from tests.cli.fake_access import FakeAccess
 from tests.cli.test_quorum_checks import handler, validated
 

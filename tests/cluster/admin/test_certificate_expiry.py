@@ -19,7 +19,7 @@ def test_remote_access_to_keys_needs_a_valid_certificate_and_quorum(cluster, tmp
         return completed.stdout + completed.stderr
 
     authority = read_authority(node.data / "keys", cluster.query("/status", on=node)["id"])
-    monkeypatch.setattr("clussvc.comms.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
+    monkeypatch.setattr("clussvc.consensus.transport.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
     pair = authority.issue_administrator(name="old", role="administrator")
     cluster.command("admincert", "new", "/role:administrator", f"/folder:{tmp_path}/new")
     assert "expired on 2011-01-01" in remotely(

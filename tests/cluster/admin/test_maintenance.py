@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from clussvc import api
 from clussvc.admin.client import connect
-from clussvc.setup.backup import pack_backup, read_backup
+from clussvc.service.backups.backup import pack_backup, read_backup
 from cluster_cli.lab.cluster import GROUP, WORKER, run_cli
 from cluster_cli.lab.lab import eventually
 from tests.cluster.timing import LONG_LEASE, restore_timing

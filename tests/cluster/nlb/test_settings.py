@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, RESTART_PROPERTIES
-from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
+from clussvc.resources.types.nlb.network_load_balancing import NetworkLoadBalancing
 from cluster_cli.lab.lab import NETWORK, Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE

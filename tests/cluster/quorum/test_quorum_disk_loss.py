@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.quorum.devices.shared_file import create_file
+from clussvc.consensus.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, Node, eventually

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage.loop_devices import devices_of, writers_of
+from clussvc.system.storage.loop_devices import devices_of, writers_of
 from cluster_cli.lab.hiccups import stalled_network
 from cluster_cli.lab.lab import NETWORK, Node, eventually
 from tests.cluster.timing import restore_timing

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 import subprocess
 
+from clussvc.plugin.commands.templates import SCRIPTS
 from cluster_cli.lab.lab import NETWORK, eventually
-from cluster_cli.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import needs
 
 ADDRESS = f"{NETWORK}.203"

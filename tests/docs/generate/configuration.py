@@ -5,17 +5,17 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.admin.document.schema import KEYWORD_DOCS, schema_of
+from clussvc.admin.packages.discovery import directory_of
 from clussvc.model.aliases import ALIASES, display_name
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration, stands_for
 from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
-from clussvc.packages.discovery import directory_of
-from clussvc.resources.sdk.validation import suspension_summary
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
-from clussvc.resources.types.manifests import BUILT_IN
-from cluster_cli import templates
+from clussvc.plugin.commands import templates
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.validation import suspension_summary
+from clussvc.resources.manifests import BUILT_IN
 from tests.cli.fake_access import FakeAccess
 from tests.docs.generate.markdown import code, from_help, section, table
 

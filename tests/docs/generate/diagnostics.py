@@ -9,13 +9,13 @@ from collections.abc import Iterator, Mapping
 import yaml
 from prometheus_client.core import Metric
 
+from clussvc.admin.metrics.event_counts import EventCounts
+from clussvc.admin.metrics.families import MetricsInput, families
+from clussvc.admin.packages.discovery import has_part
 from clussvc.diagnostics import problem_codes
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.metrics.event_counts import EventCounts
-from clussvc.metrics.families import MetricsInput, families
 from clussvc.model.service_log import event_names
-from clussvc.packages.discovery import has_part
-from clussvc.resources.types.manifests import BUILT_IN
+from clussvc.resources.manifests import BUILT_IN
 from tests.cli.fake_access import FakeAccess
 from tests.docs.generate.markdown import code, from_help, table
 from tests.docs.pages import ROOT

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetResourceProperties
-from clussvc.resource_manager.shell_syntax import shell_problem
+from clussvc.state.resources.shell_syntax import shell_problem
+from clussvc.state.updates import SetResourceProperties
 from cluster_cli import streams
 from tests.operations.harness import run_command
 from tests.operations.scenarios.deployment import Releases

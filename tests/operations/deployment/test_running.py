@@ -7,12 +7,12 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.compat.replica_status import RESTART_PENDING
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.secret_values import with_placeholder_secrets
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.sentences.replica_status import RESTART_PENDING
 from clussvc.model.win32 import Win32
+from clussvc.state.result import with_resources
+from clussvc.state.secret_values import with_placeholder_secrets
 from tests.operations.scenarios.deployment import Deployed, program, web
 from tests.operations.scenarios.rolling_restart import Replicas
 from tests.operations.test_deployment import NODES, deploy, history, on_trial, once, problems, refusal, single, warn

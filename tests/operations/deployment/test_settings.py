@@ -2,8 +2,8 @@
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import Batch, RestartResources
 from clussvc.model.resources.config_check import Remark
+from clussvc.state.updates import Batch, RestartResources
 from tests.operations.scenarios.rolling_restart import Replicas
 
 REPLICAS = ["SQL Replica#2", "SQL Replica#3", "SQL Replica#1"]

@@ -10,16 +10,16 @@ from clussvc import api
 from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.operations.in_service import HandlerConnection
 from clussvc.admin.roles import Caller, Role, find_role
+from clussvc.api.engine.cluster import Failed
 from clussvc.api.requests import Query
 from clussvc.api.support.arguments import assigned
-from clussvc.codec import decode_config, encode_config
-from clussvc.configdb.rows import later_row, with_later
-from clussvc.deployment.handler.access import allow_list
-from clussvc.deployment.handler.revisions import content_of
-from clussvc.linux.syscalls import wall_ms
+from clussvc.consensus.database.rows import later_row, with_later
 from clussvc.model.security.api_tokens import hash_of
-from clussvc.operations.cluster import Failed
-from clussvc.resource_manager.known_types import find_type
+from clussvc.rollouts.deployment.handler.access import allow_list
+from clussvc.rollouts.deployment.handler.revisions import content_of
+from clussvc.state.resources.known_types import find_type
+from clussvc.system.codec import decode_config, encode_config
+from clussvc.system.syscalls import wall_ms
 from tests.operations.scenarios.deployment import FARM, Deployed, web
 
 pytestmark = pytest.mark.suite("exhaustive")

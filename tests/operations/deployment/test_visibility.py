@@ -13,11 +13,10 @@ from clussvc import api
 from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.visibility.token_access import TokenAccess
+from clussvc.api.engine.cluster import Failed
 from clussvc.api.requests import QueryType, declaration_of, plain
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.signatures import argument_types
-from clussvc.global_update import updates
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Failure, Lock, Operation, Progress
 from clussvc.model.resources.replicas import ReplicaStatus
@@ -25,7 +24,8 @@ from clussvc.model.security.api_tokens import hash_of
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
-from clussvc.operations.cluster import Failed
+from clussvc.state import updates
+from clussvc.system.syscalls import wall_ms
 from tests.operations.deployment.test_tokens import Pipeline, app
 from tests.operations.scenarios.deployment import Releases
 
@@ -346,7 +346,7 @@ def test_a_preview_does_not_name_the_dependents(world):
 
 def test_a_risk_shows_no_other_group_and_can_still_be_accepted(world, monkeypatch):
     text = f"{OTHER} would stop, and with it {marker(OTHER, 'value', 'description')}: {quoting(OTHER, 'risk')}."
-    monkeypatch.setattr("clussvc.deployment.operations.plan._risks", lambda *_: [text])
+    monkeypatch.setattr("clussvc.rollouts.deployment.operations.plan._risks", lambda *_: [text])
     start = api.deployment.apply(document(OWN, line="/v2"))
 
     refusal = world.answer(TOKEN, start)["report"]

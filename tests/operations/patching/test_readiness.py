@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc import api
-from clussvc.patching.operations.readiness import POLL_INTERVAL_S, WAIT_S
+from clussvc.rollouts.patching.operations.readiness import POLL_INTERVAL_S, WAIT_S
 from tests.operations.test_patching import Patching, outcomes
 
 DAMAGE = {"SQL Primary": ["/mnt/app/run is not executable"]}

@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 
 from clussvc import api
+from clussvc.api.engine.typed_state import from_json
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
-from clussvc.operations.typed_state import from_json
-from clussvc.patching.node import host, job_main, jobs, packages
-from clussvc.patching.node.managers.apt import Apt
-from clussvc.patching.values.jobs import JobRequest
-from clussvc.patching.values.runs import PATCH_TOPIC
+from clussvc.model.patching.jobs import JobRequest
+from clussvc.model.patching.runs import PATCH_TOPIC
+from clussvc.rollouts.patching.node import host, job_main, jobs, packages
+from clussvc.rollouts.patching.node.managers.apt import Apt
 from tests.operations.harness import World
 from tests.operations.test_patching import Patching, refusal
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from clussvc.operations.typed_state import to_json
-from clussvc.patching.rules.versions import planned_differences
-from clussvc.patching.values.inventory import Inventory, Updates
+from clussvc.api.engine.typed_state import to_json
+from clussvc.groups.patching.versions import planned_differences
+from clussvc.model.patching.inventory import Inventory, Updates
 from tests.operations.test_patching import FAILED, Patching, outcomes
 
 

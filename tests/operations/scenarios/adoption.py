@@ -1,7 +1,8 @@
 """The takeover of a running service."""
 
-from clussvc import api, codec
+from clussvc import api
 from clussvc.model.resources.probes import Activity
+from clussvc.system import codec
 from tests.operations.harness import Scenario, prepared_access
 
 

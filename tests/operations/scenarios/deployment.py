@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import ReportStates, ResourceFailure, SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.states import ResourceState
-from clussvc.nlb.farm_state import farms
+from clussvc.state.farm_state import farms
+from clussvc.state.updates import ReportStates, ResourceFailure, SetResourceWarning
 from tests.cli.fake_access import FakeAccess
 from tests.operations.harness import Scenario, cancel, lose_coordinator
 

@@ -1,11 +1,11 @@
 """A File Server joins and leaves a domain, whose jobs are simulated."""
 
 from clussvc import api
+from clussvc.api.engine.arguments import unpack
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import StartOperation
-from clussvc.operations.arguments import unpack
 from clussvc.resources.types.shares import requests as file_server_requests
 from clussvc.service.queries import held_passwords
+from clussvc.state.updates import StartOperation
 from tests.operations.harness import Scenario, prepared_access
 
 PASSWORD = "correct horse"

@@ -2,8 +2,8 @@
 
 from clussvc import api
 from clussvc.model.states import ResourceState
+from clussvc.plugin.commands import templates
 from clussvc.resources.types.mariadb import requests
-from cluster_cli import templates
 from tests.operations.harness import Scenario, cancel, lose_coordinator
 
 SOURCE = {
@@ -17,7 +17,9 @@ SOURCE = {
 
 
 def adoption():
-    changes = templates.find("mariadb-ha").resources_for("DB", {"address": "192.0.2.50/24", "read": "192.0.2.51/24"})
+    changes = templates.find_template("mariadb-ha").resources_for(
+        "DB", {"address": "192.0.2.50/24", "read": "192.0.2.51/24"}
+    )
     return requests.adopt("DB", "NODE2", "/var/lib/mysql", [api.group.create("DB"), *changes])
 
 

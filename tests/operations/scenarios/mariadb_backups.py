@@ -2,8 +2,8 @@
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.plugin.commands import templates
 from clussvc.resources.types.mariadb import requests
-from cluster_cli import templates
 from tests.operations.scenarios.mariadb import _MariaDB, adoption
 
 RESULTS = {
@@ -65,7 +65,9 @@ class MariaDBRestoreIntoCopy(MariaDBRestore):
     restored = "COPY"
 
     def start(self):
-        changes = templates.find("mariadb-ha").resources_for("COPY", {"address": "192.0.2.60/24", "port": "3307"})
+        changes = templates.find_template("mariadb-ha").resources_for(
+            "COPY", {"address": "192.0.2.60/24", "port": "3307"}
+        )
         return requests.restore("DB", latest=True, into="COPY", creation=[api.group.create("COPY"), *changes])
 
     def check(self, row):

@@ -1,7 +1,7 @@
 """A replica of a database is rebuilt through the general operation."""
 
-from clussvc.operations.jobs import only_reads
-from clussvc.replication import requests
+from clussvc.api.engine.jobs import only_reads
+from clussvc.plugin.replica_admin import requests
 from tests.operations.fake_databases import DatabaseScenario
 
 

@@ -1,8 +1,8 @@
 """A restore test for which the first standby has no space."""
 
-from clussvc.operations.jobs import only_reads
-from clussvc.replication import requests
-from clussvc.replication.restore_tests.values import RECORD, Record
+from clussvc.api.engine.jobs import only_reads
+from clussvc.model.resources.data.restore_tests import RECORD, Record
+from clussvc.plugin.replica_admin import requests
 from tests.operations.fake_databases import DatabaseScenario
 
 PASSED = {"outcome": "passed", "backup": "full-1", "reached_s": 86_400, "duration_ms": 2_000}

@@ -2,9 +2,9 @@
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.global_update.updates import Batch, RestartResources, SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.resources.data.data_risks import MOVE_LOSES_DATA
+from clussvc.state.updates import Batch, RestartResources, SetResourceWarning
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess
 from tests.operations.harness import Scenario, prepared_access
 from tests.operations.scenarios.deletion import create_farm

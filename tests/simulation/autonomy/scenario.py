@@ -13,11 +13,11 @@ itself, and that in the end everything is **up to date**: it runs where and how 
 import random
 from collections import Counter
 
-from clussvc.autonomy import permits
-from clussvc.global_update import updates
+from clussvc.groups.autonomy import permits
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state import updates
 from tests.simulation.checker import Violation
 from tests.simulation.world import World, new_resource
 

@@ -2,15 +2,15 @@
 
 import pytest
 
-from clussvc.autonomy import held, permits
-from clussvc.autonomy.held import HeldInstances
 from clussvc.core.resources import LocalResources
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
+from clussvc.groups.autonomy import held, permits
+from clussvc.groups.autonomy.held import HeldInstances
 from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.groups.resources.monitor_pool import MonitorPool
 from clussvc.model.records import HistoryEntry
-from clussvc.resource_manager.monitor_pool import MonitorPool
+from clussvc.state import updates
+from clussvc.state.apply.entry import apply
 from tests.simulation.autonomy.scenario import FARM, SERVER, SETTLE_MS, FarmWorld, Scenario
 from tests.simulation.checker import Violation
 from tests.simulation.mutations.base import broken_by

@@ -17,10 +17,10 @@ from dataclasses import dataclass
 from itertools import combinations, groupby, permutations
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.problems import Health
 from clussvc.model.settings import AUTO_START_MS, PROFILES, auto_timing
 from clussvc.model.view import Channel
+from clussvc.state.updates import SetClusterProperties
 from tests.simulation.availability.cases import Case
 from tests.simulation.checker import Violation
 from tests.simulation.faults.tie_fencing import choose_fencing

@@ -12,14 +12,14 @@ from clussvc.core import links as links_module
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.links import LinkSupervisor
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.updates import RemovePossibleOwner
-from clussvc.membership import regroup
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.links.matrix import LinkMatrix
-from clussvc.membership.links.working_set import FailingConnections, Probation
 from clussvc.model.settings import auto_timing
 from clussvc.model.states import NodePhase
 from clussvc.quorum.disk.owner import DiskOwner
+from clussvc.quorum.membership import regroup
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.quorum.membership.links.matrix import LinkMatrix
+from clussvc.quorum.membership.links.working_set import FailingConnections, Probation
+from clussvc.state.updates import RemovePossibleOwner
 from tests.simulation.availability.cases import Case, both_ways, enumerated, patterns
 from tests.simulation.availability.check import run_case
 from tests.simulation.checker import Violation

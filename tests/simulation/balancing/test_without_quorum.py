@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from clussvc.autonomy import farms
+from clussvc.groups.autonomy import farms
 from clussvc.model.config import Config, Node, Resource
 from clussvc.nlb.config.parameters import HostParameters
 from clussvc.nlb.config.port_rule import DEFAULT_RULES

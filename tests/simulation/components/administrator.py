@@ -11,7 +11,10 @@ from collections.abc import Callable, Generator
 from dataclasses import replace
 from random import Random
 
-from clussvc.global_update.updates import (
+from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.reports import Report, outcome_unknown
+from clussvc.model.states import MoveCause
+from clussvc.state.updates import (
     AddDependency,
     AddPossibleOwner,
     CreateFenceDevice,
@@ -37,9 +40,6 @@ from clussvc.global_update.updates import (
     StopNode,
     Update,
 )
-from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.reports import Report, outcome_unknown
-from clussvc.model.states import MoveCause
 from tests.simulation.world import World, new_resource
 
 REPLY_TIMEOUT_MS = 11_000

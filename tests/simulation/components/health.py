@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 from clussvc.core.events import HealthProbed
 from clussvc.groups.planning.indispensable import is_indispensable
-from clussvc.membership.node_health import NodeProbeResult, withdraw_after_ms
 from clussvc.model.ids import NodeId
-from clussvc.quorum.majority import is_majority
+from clussvc.quorum.membership.node_health import NodeProbeResult, withdraw_after_ms
+from clussvc.state.nodes.majority import is_majority
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 

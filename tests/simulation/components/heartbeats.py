@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
-from clussvc.comms.heartbeats import PayloadWriter, parse_heartbeat
-from clussvc.membership.heartbeat import ReceivedHeartbeat
-from clussvc.membership.heartbeat_sender import SendHeartbeats
+from clussvc.consensus.transport.heartbeats import PayloadWriter, parse_heartbeat
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.native import Heartbeats
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat
+from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats
+from clussvc.system.native import Heartbeats
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 
 DATAGRAMS_WAITING_MAX = 200

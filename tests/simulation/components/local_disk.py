@@ -15,8 +15,8 @@ from pathlib import Path
 
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.storage import AppendFile
-from clussvc.linux.space_reserve import RESERVE_BYTES, NoSpace
 from clussvc.service.workers.health_probe import SLOW_FOR_S, SLOW_S, WRITE_INTERVAL_S
+from clussvc.system.space_reserve import RESERVE_BYTES, NoSpace
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 
 from clussvc.core.events import Event, InterfacesChanged
 from clussvc.core.node import NodeCore
-from clussvc.membership.peer_progress import PeerProgress
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.peer_progress import PeerProgress
 from tests.simulation.components.heartbeats import SimHeartbeats
 from tests.simulation.components.local_disk import Disk
 from tests.simulation.components.monitors import SimMonitor

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from functools import partial
 
+from clussvc.groups.resources.monitor_session import ResourcesReleased
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -33,7 +34,6 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.monitor_session import ResourcesReleased
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 from tests.simulation.components.shared_data import SharedData
 

@@ -13,14 +13,14 @@ import random
 from collections import defaultdict
 from dataclasses import dataclass, field, replace
 
-from clussvc.global_update.updates import MoveGroup
 from clussvc.model.monitor_messages import SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.durability import Durability
 from clussvc.model.states import MoveCause
-from clussvc.replication.rules import durability, read_quorum
-from clussvc.replication.rules.durability import CommitRule, SyncSet
-from clussvc.replication.rules.read_quorum import PeerReport, Verdict
-from clussvc.replication.rules.replica_lag import ReplicaConnection, ReplicaTracker
+from clussvc.state.replication import durability, read_quorum
+from clussvc.state.replication.durability import CommitRule, SyncSet
+from clussvc.state.replication.read_quorum import PeerReport, Verdict
+from clussvc.state.replication.replica_lag import ReplicaConnection, ReplicaTracker
+from clussvc.state.updates import MoveGroup
 from tests.simulation.checker import Violation
 from tests.simulation.components.monitors import SimMonitor
 

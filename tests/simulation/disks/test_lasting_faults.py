@@ -13,10 +13,10 @@ from clussvc.core import health, links, node
 from clussvc.core.events import CommandArrived, WitnessChecked
 from clussvc.core.timing import TimingMonitor
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.global_update.updates import Batch, CreateGroup, SetClusterProperties, SetGroupProperties
-from clussvc.membership.links.working_set import find_handover
 from clussvc.model.records import Author
 from clussvc.model.settings import find_profile
+from clussvc.quorum.membership.links.working_set import find_handover
+from clussvc.state.updates import Batch, CreateGroup, SetClusterProperties, SetGroupProperties
 from tests.simulation.mutations.base import broken_by
 from tests.simulation.test_node_health import move, online
 from tests.simulation.world import World

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.global_update.updates import CreateGroup
 from clussvc.model.ids import GroupId
 from clussvc.quorum.disk.health import CHECK_MS
+from clussvc.state.updates import CreateGroup
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.quorum_disk import SharedDisk

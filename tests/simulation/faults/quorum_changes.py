@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Generator
 
-from clussvc.global_update.updates import SetQuorum, Update
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES
+from clussvc.state.updates import SetQuorum, Update
 from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World
 

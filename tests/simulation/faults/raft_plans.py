@@ -12,8 +12,8 @@ from pathlib import Path
 
 from clussvc.consensus.raft import wire
 from clussvc.consensus.raft.persistence.journal import _Kind, _read_record
-from clussvc.global_update.updates import SetGroupProperties
 from clussvc.model.ids import NodeId
+from clussvc.state.updates import SetGroupProperties
 from tests.simulation.components.machine import Machine
 from tests.simulation.faults.steps import FaultInjector, Step
 from tests.simulation.faults.targeted_plans import FaultScript

@@ -14,9 +14,9 @@ from dataclasses import replace
 
 from clussvc.core.actions import Propose
 from clussvc.core.events import ProposalFailed, ProposalFailure
-from clussvc.global_update.updates import Batch, GroupReleased, NodeDown, NodeUp, Update
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
+from clussvc.state.updates import Batch, GroupReleased, NodeDown, NodeUp, Update
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.machine import Machine
 from tests.simulation.faults.steps import FaultInjector, Step

@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 from typing import TYPE_CHECKING
 
-from clussvc.global_update.updates import CreateFenceDevice, SetClusterProperties
 from clussvc.model.ids import FenceDeviceId
+from clussvc.state.updates import CreateFenceDevice, SetClusterProperties
 from tests.simulation.components import administrator as admin
 from tests.simulation.world import FenceAgent, World
 

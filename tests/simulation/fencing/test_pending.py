@@ -6,8 +6,8 @@ import pytest
 
 from clussvc.diagnostics.rules.fencing_problems import fencing_problems
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.global_update.updates import ConfirmNodeDown, DeleteFenceDevice, NodeFenced
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.state.updates import ConfirmNodeDown, DeleteFenceDevice, NodeFenced
 from tests.simulation.test_invariants import add_fence_devices, sql
 from tests.simulation.world import FenceAgent, World
 

@@ -8,7 +8,7 @@ import pytest
 
 from clussvc.diagnostics.rules.node_problems import quorum_problems
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.global_update.updates import SetGroupProperties
+from clussvc.state.updates import SetGroupProperties
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.ties.test_fencing import power_cycles, roles
 from tests.simulation.ties.test_witness import create, voting

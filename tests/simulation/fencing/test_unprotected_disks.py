@@ -8,11 +8,11 @@ import pytest
 
 from clussvc.diagnostics.rules.sources import find_problems
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.global_update import updates
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.problems import Health
 from clussvc.model.resources.data.disk_protection import PROTECTED, PROTECTION_KEY
 from clussvc.model.states import MoveCause
+from clussvc.state import updates
 from tests.simulation.components.administrator import create_disk_group, create_fence_device
 from tests.simulation.test_invariants import sql
 from tests.simulation.world import FenceAgent, World

@@ -8,8 +8,8 @@
 import random
 from functools import partial
 
-from clussvc.global_update import updates
 from clussvc.model.states import MoveCause
+from clussvc.state import updates
 from tests.scenarios import constraint_rules as rules
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin

@@ -13,10 +13,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from clussvc.global_update.updates import MoveGroup, SetClusterProperties, SetGroupProperties, SetNodeProperties
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import MoveCause
 from clussvc.quorum.virtual_voter import split_members
+from clussvc.state.updates import MoveGroup, SetClusterProperties, SetGroupProperties, SetNodeProperties
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
 from tests.simulation.world import World

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.global_update.updates import Batch, OnlineGroup, RemovePossibleOwner, SetGroupProperties, StopNode
+from clussvc.state.updates import Batch, OnlineGroup, RemovePossibleOwner, SetGroupProperties, StopNode
 from tests.simulation.groups.constraints import ConstraintChecker, create_group
 from tests.simulation.run import CONSTRAINTS, draw_scenario, run_scenario
 from tests.simulation.test_suspension import cut_off_n1, heal, starts

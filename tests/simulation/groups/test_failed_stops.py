@@ -1,9 +1,9 @@
 """Stops that do not end cleanly: they are bounded, and their reports are fit to be shown."""
 
 from clussvc.admin.views.stored_output import without_printed_secrets
-from clussvc.global_update import updates
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import ResourceState
+from clussvc.state import updates
 from tests.simulation.groups import test_planned_stops
 
 world = test_planned_stops.world

@@ -2,17 +2,17 @@
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.groups.owner import sequencer
+from clussvc.groups.reporting import status
+from clussvc.model.states import GroupState, MoveCause
+from clussvc.state.resources import alternatives
+from clussvc.state.updates import (
     MoveGroup,
     OfflineGroup,
     OnlineGroup,
     RemovePossibleOwner,
     SetAlternatives,
 )
-from clussvc.groups.owner import sequencer
-from clussvc.groups.reporting import status
-from clussvc.model.states import GroupState, MoveCause
-from clussvc.resource_manager import alternatives
 from tests.simulation.world import World
 
 NODES = ("n1", "n2", "n3")

@@ -10,12 +10,12 @@ import pytest
 
 from clussvc.core import coordination, timing
 from clussvc.core.events import SlowDisksChanged, WitnessChecked
-from clussvc.global_update.updates import SetClusterProperties, SetGroupProperties
 from clussvc.groups.owner.exposure import UnsuspendableGroups
-from clussvc.membership.adaptive import meter
-from clussvc.membership.adaptive.delays import RecentDelays
 from clussvc.model.ids import GroupId
 from clussvc.model.settings import AUTO_START_MS, auto_timing
+from clussvc.quorum.membership.adaptive import meter
+from clussvc.quorum.membership.adaptive.delays import RecentDelays
+from clussvc.state.updates import SetClusterProperties, SetGroupProperties
 from tests.simulation.mutations.base import broken_by
 from tests.simulation.world import World
 

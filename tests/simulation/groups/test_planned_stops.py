@@ -3,11 +3,11 @@
 import pytest
 
 from clussvc.core.shutdown import StopSequence
-from clussvc.global_update import updates
 from clussvc.groups.owner import deleted
-from clussvc.membership import admission
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
+from clussvc.quorum.membership import admission
+from clussvc.state import updates
 from tests.simulation.components import monitors
 from tests.simulation.world import World
 

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update import updates
 from clussvc.model.monitor_messages import BringOnline, ResumeResource
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state import updates
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.world import World, new_resource
 

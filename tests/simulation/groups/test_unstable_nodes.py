@@ -12,20 +12,20 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain import present
 from clussvc.diagnostics.history.incidents import node_incidents
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
-from clussvc.global_update.apply.outages import interruptions
-from clussvc.global_update.updates import (
+from clussvc.groups import stability
+from clussvc.groups.planning import optional_moves
+from clussvc.groups.planning.rebalance import rebalance
+from clussvc.groups.stability import unstable_nodes
+from clussvc.model.outages.interruptions import DEGRADED_MS, InterruptionKind
+from clussvc.model.settings import LAN, VM
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.state.apply.outages import interruptions
+from clussvc.state.updates import (
     ClearInterruptions,
     OfflineGroup,
     SetGroupProperties,
     SetPreferredOwners,
 )
-from clussvc.groups import stability
-from clussvc.groups.planning import optional_moves
-from clussvc.groups.planning.rebalance import rebalance
-from clussvc.groups.stability import unstable_nodes
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.model.outages.interruptions import DEGRADED_MS, InterruptionKind
-from clussvc.model.settings import LAN, VM
 from tests.simulation.mutations.base import broken_by
 from tests.simulation.world import World
 

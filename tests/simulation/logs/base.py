@@ -10,12 +10,12 @@ from __future__ import annotations
 from typing import Protocol
 
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk
-from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.state.updates import Proposal
 from tests.simulation.components.machine import Machine
 
 

@@ -12,7 +12,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from clussvc import codec
 from clussvc.consensus.disk import wire
 from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk
@@ -40,6 +39,7 @@ from clussvc.quorum.disk.messages import (
 )
 from clussvc.quorum.disk.owner_lease import DiskRole
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.system import codec
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.quorum_disk import SharedDisk

@@ -9,15 +9,15 @@ import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from clussvc import codec
 from clussvc.consensus import lineage
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.global_update.apply.entry import Applied, apply, cluster_exists
-from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
-from clussvc.quorum.non_voters import non_voters
+from clussvc.state.apply.entry import Applied, apply, cluster_exists
+from clussvc.state.nodes.non_voters import non_voters
+from clussvc.state.updates import Proposal
+from clussvc.system import codec
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 

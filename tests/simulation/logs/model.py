@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING
 
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk
 from clussvc.core.events import Committed, LeadershipChanged, ProposalFailed, ProposalFailure
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
-from clussvc.quorum.majority import is_majority
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.state.apply.entry import apply
+from clussvc.state.nodes.majority import is_majority
+from clussvc.state.updates import Proposal
 from tests.simulation.components.machine import Machine
 
 if TYPE_CHECKING:

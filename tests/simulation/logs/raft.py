@@ -12,7 +12,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from clussvc import codec
 from clussvc.consensus.raft.node import RaftNode
 from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME, store_initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot
@@ -23,6 +22,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.system import codec
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.logs.history import CommonHistory, SimState

@@ -11,13 +11,11 @@ import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from clussvc import codec
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.values import RaftSettings
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk, SendQuorumChange, SwitchLog
 from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
-from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -26,6 +24,8 @@ from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.quorum.change_notice import GenerationNotice, StateAssembler, StateChunk, split_state
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.state.updates import Proposal
+from clussvc.system import codec
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.quorum_disk import SharedDisk
 from tests.simulation.logs.disk import DiskQuorumLog, superblock

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass
 from unittest.mock import patch
 
-from clussvc.global_update.apply.handlers import HANDLERS, TIMED_HANDLERS
+from clussvc.state.apply.handlers import HANDLERS, TIMED_HANDLERS
 from tests.simulation.faults.targeted_plans import ScenarioFactory
 
 

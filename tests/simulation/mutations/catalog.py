@@ -29,7 +29,6 @@ from typing import Any
 
 import msgspec
 
-from clussvc import codec
 from clussvc.consensus.raft import wire
 from clussvc.consensus.raft.persistence.entries import Entry
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity
@@ -43,21 +42,14 @@ from clussvc.core.events import CommandArrived, Event
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.core.node import NodeCore
 from clussvc.core.resources import LocalResources
-from clussvc.global_update import instances, proposals
-from clussvc.global_update.apply import entry as apply_module
-from clussvc.global_update.apply import nodes, ownership
-from clussvc.global_update.checks import eligibility
-from clussvc.global_update.proposals import ProposalResult, ProposalTracker
-from clussvc.global_update.result import Result, with_groups
-from clussvc.global_update.updates import AssignGroup, GroupReleased, NodeDown, NodeUp
 from clussvc.groups.owner import sequencer as machine_module
 from clussvc.groups.owner.sequencer import Sequencer, Step, _ProviderStatus
 from clussvc.groups.planning import failover_policy
 from clussvc.groups.planning.hosting import Hosting
-from clussvc.membership import fencing as fencing_rules
-from clussvc.membership import regroup
-from clussvc.membership.fencing import FenceCoordinator, FenceOrder, _Attempt
-from clussvc.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat, _Peer
+from clussvc.groups.resources import restart_policy
+from clussvc.groups.resources.monitor_pool import MonitorPool
+from clussvc.groups.resources.restart_policy import RestartBackoff
+from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model import reports
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId, RequestId, ResourceId
@@ -66,10 +58,18 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.resource_manager import restart_policy
-from clussvc.resource_manager.monitor_pool import MonitorPool
-from clussvc.resource_manager.restart_policy import RestartBackoff
-from clussvc.resource_manager.state_machine import LocalResource
+from clussvc.quorum.membership import fencing as fencing_rules
+from clussvc.quorum.membership import regroup
+from clussvc.quorum.membership.fencing import FenceCoordinator, FenceOrder, _Attempt
+from clussvc.quorum.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat, _Peer
+from clussvc.state import instances, proposals
+from clussvc.state.apply import entry as apply_module
+from clussvc.state.apply import nodes, ownership
+from clussvc.state.checks import eligibility
+from clussvc.state.proposals import ProposalResult, ProposalTracker
+from clussvc.state.result import Result, with_groups
+from clussvc.state.updates import AssignGroup, GroupReleased, NodeDown, NodeUp
+from clussvc.system import codec
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults import raft_plans, targeted_plans

@@ -1,9 +1,9 @@
 """Mutations of group dependencies and limits; see :mod:`tests.simulation.mutations.catalog`."""
 
-from clussvc.constraints.capacity import Usage
-from clussvc.global_update.apply import constraints, ownership
 from clussvc.groups.owner import owned_groups, suspension
 from clussvc.groups.planning.constraints import unblocking
+from clussvc.state.apply import constraints, ownership
+from clussvc.state.constraints.capacity import Usage
 from tests.simulation.mutations.base import Mutation, broken_by
 from tests.simulation.run import CONSTRAINTS, draw_scenario
 

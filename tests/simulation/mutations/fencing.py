@@ -9,11 +9,11 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from clussvc.core.resources import LocalResources
-from clussvc.global_update.updates import SetClusterProperties
 from clussvc.groups.planning import coordinator
-from clussvc.membership import fencing
 from clussvc.model.ids import GroupId
 from clussvc.quorum import fence_tie_breaker
+from clussvc.quorum.membership import fencing
+from clussvc.state.updates import SetClusterProperties
 from tests.simulation.checker import Violation
 from tests.simulation.components.administrator import create_disk_group, create_fence_device
 from tests.simulation.faults.steps import SCRIPTED_KINDS

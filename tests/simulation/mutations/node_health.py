@@ -5,12 +5,12 @@ from __future__ import annotations
 from clussvc.core import health as health_module
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.links import LinkSupervisor
-from clussvc.global_update.updates import NodeDown
-from clussvc.membership import regroup
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.node_health import NodeHealth
 from clussvc.model.config import Node
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership import regroup
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.quorum.membership.node_health import NodeHealth
+from clussvc.state.updates import NodeDown
 from tests.simulation.faults.targeted_plans import repeated
 from tests.simulation.mutations.base import Mutation, broken_by
 

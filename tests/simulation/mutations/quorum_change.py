@@ -13,12 +13,12 @@ from collections.abc import Generator
 from dataclasses import replace
 from typing import Any
 
-from clussvc.membership import regroup
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.quorum.lease import QuorumLease
+from clussvc.quorum.membership import regroup
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from tests.simulation.faults.quorum_changes import RESERVATIONS, prepare_change
 from tests.simulation.faults.steps import SCRIPTED_KINDS, FaultInjector, Step
 from tests.simulation.faults.targeted_plans import FaultScript, ScenarioFactory, focused, repeated

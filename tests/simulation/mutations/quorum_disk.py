@@ -16,8 +16,6 @@ from collections.abc import Generator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat, _Peer
 from clussvc.quorum.disk import arbitration, election
 from clussvc.quorum.disk.applied_log import AppliedLog
 from clussvc.quorum.disk.arbitration import OwnerWatch
@@ -27,6 +25,8 @@ from clussvc.quorum.disk.owner import DiskOwner
 from clussvc.quorum.disk.reader import LogReader
 from clussvc.quorum.disk.slots import SlotAccess
 from clussvc.quorum.disk_ownership import DiskOwnership
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat, _Peer
 from tests.simulation.faults import cloned_disks, late_writes
 from tests.simulation.faults.steps import DISK_KINDS, SCRIPTED_KINDS
 from tests.simulation.faults.targeted_plans import ScenarioFactory, focused, repeated

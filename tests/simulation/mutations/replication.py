@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.checks import eligibility
 from clussvc.groups.planning import placement
 from clussvc.model.resources.durability import Durability
-from clussvc.replication.rules import durability, probation, read_quorum, replica_lag, sync_set
-from clussvc.replication.rules.durability import CommitRule, commit_rule, eligible
-from clussvc.replication.rules.durability import next_step as next_durable_step
-from clussvc.replication.rules.read_quorum import Verdict, decide
-from clussvc.replication.rules.replica_lag import ReplicaConnection
-from clussvc.replication.rules.sync_set import SetPromotable, SetRequired, next_step
+from clussvc.state.checks import eligibility
+from clussvc.state.replication import durability, probation, read_quorum, replica_lag, sync_set
+from clussvc.state.replication.durability import CommitRule, commit_rule, eligible
+from clussvc.state.replication.durability import next_step as next_durable_step
+from clussvc.state.replication.read_quorum import Verdict, decide
+from clussvc.state.replication.replica_lag import ReplicaConnection
+from clussvc.state.replication.sync_set import SetPromotable, SetRequired, next_step
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 

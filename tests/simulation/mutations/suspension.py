@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply import ownership
 from clussvc.groups.owner import suspension
 from clussvc.groups.owner.suspension import resume_obstacle
-from clussvc.resource_manager.monitor_session import MonitorSession
+from clussvc.groups.resources.monitor_session import MonitorSession
+from clussvc.state.apply import ownership
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update import updates
 from clussvc.groups import switchover, takeover
 from clussvc.model.monitor_messages import WarningChanged
 from clussvc.model.resources.clone_state import member_attribute
 from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, encode_record
 from clussvc.model.settings import LAN
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.replication.rules.takeover import delay_key
+from clussvc.state import updates
+from clussvc.state.replication.takeover import delay_key
 from tests.simulation.checker import Violation
 from tests.simulation.mutations.base import Mutation, broken_by
 from tests.simulation.run import Scenario

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply import nodes
-from clussvc.global_update.updates import MoveGroup, SetClusterProperties, StopNode
-from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.states import MoveCause
 from clussvc.quorum.fence_tie_breaker import FenceTieBreaker, OwnState, _Opening
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.state.apply import nodes
+from clussvc.state.updates import MoveGroup, SetClusterProperties, StopNode
 from tests.simulation.faults.steps import SCRIPTED_KINDS, FaultInjector, Step
 from tests.simulation.faults.targeted_plans import ScenarioFactory, repeated
 from tests.simulation.mutations.base import Mutation, broken_by

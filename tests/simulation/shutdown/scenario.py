@@ -10,10 +10,10 @@ import random
 from dataclasses import dataclass
 from functools import partial
 
-from clussvc.global_update import updates
 from clussvc.model.ids import FenceDeviceId, GroupId
 from clussvc.model.settings import LAN, VM
 from clussvc.model.states import MoveCause
+from clussvc.state import updates
 from tests.simulation.autonomy.scenario import FarmWorld
 from tests.simulation.checker import Violation
 from tests.simulation.faults.tie_fencing import choose_fencing

@@ -4,10 +4,10 @@ import pytest
 
 from clussvc.core.events import WitnessChecked
 from clussvc.core.shutdown import StopSequence
-from clussvc.global_update import updates
-from clussvc.membership.admission import STOP_TIMEOUT_MS
 from clussvc.model.settings import LAN
+from clussvc.quorum.membership.admission import STOP_TIMEOUT_MS
 from clussvc.service.workers.witness import CHECK_S
+from clussvc.state import updates
 from tests.simulation.checker import Violation
 from tests.simulation.shutdown.scenario import Scenario, ShutdownWorld
 from tests.simulation.world import World

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.updates import CreateGroup
 from clussvc.model.ids import GroupId
+from clussvc.state.updates import CreateGroup
 from tests.simulation.world import World
 
 

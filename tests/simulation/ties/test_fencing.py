@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.ids import FenceDeviceId, GroupId
+from clussvc.state.updates import (
     Batch,
     ConfirmNodeDown,
     CreateGroup,
@@ -16,7 +17,6 @@ from clussvc.global_update.updates import (
     SetWitness,
     StopNode,
 )
-from clussvc.model.ids import FenceDeviceId, GroupId
 from tests.simulation.components.administrator import Administrator
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.run import FENCING, draw_scenario, run_scenario

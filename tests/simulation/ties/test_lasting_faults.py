@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.global_update.updates import CreateGroup, SetClusterProperties, SetNodeProperties
 from clussvc.model.ids import GroupId
+from clussvc.state.updates import CreateGroup, SetClusterProperties, SetNodeProperties
 from tests.simulation.ties import lasting_faults
 from tests.simulation.ties.lasting_faults import await_winner, prefer
 from tests.simulation.ties.test_ranking import formed

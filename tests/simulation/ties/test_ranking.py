@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import MoveGroup, SetClusterProperties, SetGroupProperties, SetNodeProperties
 from clussvc.model.ids import GroupId
 from clussvc.model.states import MoveCause
+from clussvc.state.updates import MoveGroup, SetClusterProperties, SetGroupProperties, SetNodeProperties
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.ties.test_witness import group_on, leader_and_others, voting
 from tests.simulation.world import World

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.global_update.updates import CreateGroup, SetClusterProperties, SetWitness
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.settings import CLOUD
-from clussvc.quorum.majority import votes_needed
 from clussvc.quorum.witness import AUDIT_MS
+from clussvc.state.nodes.majority import votes_needed
+from clussvc.state.updates import CreateGroup, SetClusterProperties, SetWitness
 from tests.simulation.world import World
 
 

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.owner import owned_groups
-from clussvc.membership import fencing
-from clussvc.recovery import starts, waits
-from clussvc.recovery.waits import Wait, WaitReason, Waits
+from clussvc.quorum.membership import fencing
+from clussvc.quorum.recovery import starts, waits
+from clussvc.quorum.recovery.waits import Wait, WaitReason, Waits
 from tests.simulation.mutations.base import broken_by
 from tests.simulation.waiting.hindsight import (
     BoundExceeded,

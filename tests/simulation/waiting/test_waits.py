@@ -4,8 +4,11 @@ import pytest
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.prediction import Loss, expected_outages
-from clussvc.global_update.apply import groups as group_rules
-from clussvc.global_update.updates import (
+from clussvc.model.config import Group
+from clussvc.model.resources.starts import NOT_SUSPENDABLE
+from clussvc.model.settings import auto_timing
+from clussvc.state.apply import groups as group_rules
+from clussvc.state.updates import (
     AdoptDefaults,
     ConfirmNodeDown,
     NodeFenced,
@@ -14,9 +17,6 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetLevel,
 )
-from clussvc.model.config import Group
-from clussvc.model.resources.starts import NOT_SUSPENDABLE
-from clussvc.model.settings import auto_timing
 from tests.simulation.mutations.base import broken_by
 from tests.simulation.test_node_health import move
 from tests.simulation.test_suspension import pause

@@ -20,7 +20,7 @@ from clussvc.model.monitor_messages import (
     WarningChanged,
 )
 from clussvc.model.states import ResourceState
-from clussvc.service.resource_types.standalone_monitor import COMMAND
+from clussvc.plugin.monitor_link.standalone_monitor import COMMAND
 from cluster_cli.lab.lab import Holder
 from tests.adapters.resources.conftest import Driver, spec
 from tests.sites.cloud.isolation import ENVIRONMENT, REGION
@@ -33,7 +33,7 @@ ip address add {OWN_ADDRESS}/24 dev eth0
 """
 READY = """
 import json, sys
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 print(json.dumps(TypeCatalogue().find(sys.argv[1]).ready(json.loads(sys.argv[2]))))
 """
 

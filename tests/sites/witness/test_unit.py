@@ -10,7 +10,7 @@ UNIT = "clussvc-witness.service"
 CLIENT = """
 import sys
 from clussvc.model.voting.witness import Witness
-from clussvc.quorum.devices.stores.preparation import prepare_store
+from clussvc.consensus.devices.stores.preparation import prepare_store
 prepare_store(Witness(path="witness://127.0.0.1", token="0" * 16), sys.argv[1], cluster="c", nodes=(), force=True)
 """
 

@@ -5,7 +5,7 @@ import json
 import re
 from pathlib import Path
 
-from clussvc.linux.process.procfs import boot_id
+from clussvc.system.process.procfs import boot_id
 
 HERE = Path(__file__).parent
 BINARY = "base64:"

@@ -6,17 +6,14 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.procfs import boot_id
 from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.monitor.checkpoints import CheckpointManager
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
 from clussvc.monitor.failsafe.fence_record import last_self_fence
 from clussvc.monitor.failsafe.undo_log import UndoLog
-from clussvc.nlb.nic import sysctl
-from clussvc.resources.types.base import Copies
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.types.base import Copies
 from clussvc.resources.types.mariadb.backup.files import read_stream
 from clussvc.resources.types.mariadb.backup.options import Options
 from clussvc.resources.types.mariadb.backup.repository import Repository
@@ -25,6 +22,7 @@ from clussvc.resources.types.mariadb.integrity.crash_check import OTHER_LINEAGE,
 from clussvc.resources.types.mariadb.jobs import check_folders
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mirror.backing_disk import DiskRecord, Trust
+from clussvc.resources.types.nlb.nic import sysctl
 from clussvc.resources.types.postgresql.backup import kept_data
 from clussvc.resources.types.postgresql.operations.restore_undo import _last_kept
 from clussvc.resources.types.postgresql.replication.promotion import next_timeline
@@ -33,6 +31,8 @@ from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin
 from clussvc.resources.types.shares.domain import membership
 from clussvc.resources.types.shares.nfs.export_ids import ExportIds
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.procfs import boot_id
 from tests.stored_data.resources.frozen import HERE, cases, thaw
 
 CASES = {path.name: cases(path.name) for path in sorted(HERE.glob("[0-9]*"))}

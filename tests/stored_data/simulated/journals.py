@@ -15,9 +15,9 @@ from pathlib import Path
 
 import msgspec
 
-from clussvc import codec
-from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
+from clussvc.state.updates import Proposal
+from clussvc.system import codec
 
 FILE = Path(os.environ.get("CLUSSVC_JOURNALS") or Path(__file__).with_name("journals.xz"))
 

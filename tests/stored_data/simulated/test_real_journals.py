@@ -6,15 +6,15 @@ import contextlib
 
 import pytest
 
-from clussvc import codec
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.stored_log import read_stored_log
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.operations import running
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.system import codec
 from tests.stored_data.cases import all_cases, case_named
 from tests.stored_data.comparison import config_differences
 from tests.stored_data.machine import node_file

@@ -6,13 +6,13 @@ from dataclasses import fields, replace
 
 import pytest
 
-from clussvc import codec
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.system import codec
 from tests.stored_data.simulated.journals import journals
 
 LEVELS = pytest.mark.parametrize("level", range(4))

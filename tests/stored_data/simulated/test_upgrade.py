@@ -6,8 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update import updates
-from clussvc.global_update.apply.quorum.forced_quorum import with_forced_quorum
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.operations import Lock, Operation, PlannedStep, Status
@@ -16,7 +14,9 @@ from clussvc.model.resources.deployments import Revision
 from clussvc.model.resources.replicas import NOT_CAUGHT_UP, ReplicaStatus
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state import updates
+from clussvc.state.apply.quorum.forced_quorum import with_forced_quorum
 from tests.stored_data.simulated.journals import journals
 
 TYPES = built_in_declarations()

@@ -11,8 +11,8 @@ import sys
 import time
 from pathlib import Path
 
-from clussvc.patching.node import job_main, packages
-from clussvc.patching.values.jobs import Action, JobRequest
+from clussvc.model.patching.jobs import Action, JobRequest
+from clussvc.rollouts.patching.node import job_main, packages
 
 TOOLS = "apt dpkg dash bash coreutils diffutils libc-bin grep sed findutils tar zypper rpm createrepo-c"
 ENTER = """

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply.resource_types import with_types
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
-from clussvc.resource_manager.mistakes import mistakes_of
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
 from tests.unit.resource_manager.hooks.samples import refusals
 

@@ -14,6 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc.admin.restore.restoring import IDENTIFIERS, document_of_backup
+from clussvc.api.engine.arguments import pack, unpack
 from clussvc.api.support import json_steps
 from clussvc.api.support.sizes import (
     PART,
@@ -25,11 +26,10 @@ from clussvc.api.support.sizes import (
     check_request,
     size_of,
 )
-from clussvc.global_update.updates import CreateResource
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.settings import FILE_LIST_BYTES_MAX, PROPERTY_BYTES_MAX
-from clussvc.operations.arguments import pack, unpack
+from clussvc.state.updates import CreateResource
 from tests.cli.fake_access import FakeAccess
 
 pytestmark = pytest.mark.suite("exhaustive")

@@ -11,7 +11,7 @@ from benchmarks.published import chart, results, runner, summary, tables
 from benchmarks.published.plan import PLAN
 from benchmarks.published.results import Result
 from benchmarks.published.runner import Part
-from clussvc.linux.process.procfs import environment_of
+from clussvc.system.process.procfs import environment_of
 from tests.docs.pages import ROOT
 from tests.unit.benchmarks import fake_parts
 

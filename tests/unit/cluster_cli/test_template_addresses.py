@@ -2,12 +2,12 @@
 
 import pytest
 
-from cluster_cli import templates
-from cluster_cli.session import CommandFailed
+from clussvc.plugin.commands import templates
+from clussvc.plugin.commands.session import CommandFailed
 
 
 def changes_of(template, **values):
-    changes = templates.find(template).resources_for("G", values)
+    changes = templates.find_template(template).resources_for("G", values)
     created = {
         each.argument("name"): {one.name: one.text for one in each.argument("private")}
         for each in changes
@@ -18,7 +18,7 @@ def changes_of(template, **values):
 
 @pytest.mark.parametrize(("template", "count"), [("file-server", 1), ("virtual-server", 0)])
 def test_connections_are_reset_where_the_template_wants_it(template, count):
-    changes = templates.find(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"})
+    changes = templates.find_template(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"})
 
     assert count == str(changes).count("ResetConnections")
 

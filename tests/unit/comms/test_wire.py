@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.comms.join_token import ParsedJoinToken, make_token, parse_token
-from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
+from clussvc.consensus.transport.join_token import ParsedJoinToken, make_token, parse_token
+from clussvc.consensus.transport.wire import FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 
 kinds = st.sampled_from(list(FrameKind))

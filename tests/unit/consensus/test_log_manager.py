@@ -8,12 +8,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc import codec
-from clussvc.comms.wire import FrameKind
+from clussvc.admin.access import Done, Outcome, OutcomeKind
 from clussvc.consensus import log_manager as module
 from clussvc.consensus.log_manager import LogFactory, LogManager
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import encode_snapshot
+from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.actions import AddLogMember, RemoveLogMember, SeekQuorumDisk, SendQuorumChange, SwitchLog
 from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
 from clussvc.model.config import Config
@@ -22,9 +22,9 @@ from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, WAN, Timing
-from clussvc.ports import Done, Outcome, OutcomeKind
 from clussvc.quorum.change_notice import GenerationNotice, StateChunk, split_state
 from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.system import codec
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.suite("loopback")

@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc import codec
 from clussvc.consensus.state_machine import EarlierFormat, ReplicatedState
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.global_update.updates import CreateCluster, Proposal
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.state.updates import CreateCluster, Proposal
+from clussvc.system import codec
 
 
 def founding(level: int = LEVEL_MAX) -> bytes:

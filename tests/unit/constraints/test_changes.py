@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc import codec
-from clussvc.constraints.conditions import unmet_condition
-from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
 from clussvc.model.config import Config
+from clussvc.state import updates
+from clussvc.state.apply.entry import apply
+from clussvc.state.constraints.conditions import unmet_condition
+from clussvc.state.constraints.dependencies import CHAIN_LENGTH_MAX, dependents
+from clussvc.system import codec
 from tests.scenarios.test_constraints import World
 
 OFFLINE = {"owner": "NODE1", "wanted": False}

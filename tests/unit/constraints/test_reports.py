@@ -5,11 +5,11 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain import present
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.resilience import tolerates_failure
-from clussvc.global_update import updates
 from clussvc.groups import probing, progress
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.reporting.what_if import Changed, NodeDies, ResourceFails, project, simulate
 from clussvc.model.resources.probes import Activity
+from clussvc.state import updates
 from tests.scenarios.test_constraints import World
 from tests.unit.diagnostics.samples import MEMBER
 

@@ -7,9 +7,9 @@ import pytest
 from clussvc.core.actions import LogRecord
 from clussvc.core.events import Committed, LeadershipChanged
 from clussvc.core.node import NodeCore
-from clussvc.global_update.updates import SetClusterProperties
-from clussvc.membership.heartbeat import PeerReport
 from clussvc.model.settings import LAN
+from clussvc.quorum.membership.heartbeat import PeerReport
+from clussvc.state.updates import SetClusterProperties
 from tests.unit.core.test_node import N1, N2, N3, PEERS, NodeHarness
 
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from clussvc.core.context import NodeContext
-from clussvc.global_update.proposals import RETRY_PAUSE_MS
-from clussvc.global_update.updates import Batch
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
+from clussvc.state.proposals import RETRY_PAUSE_MS
+from clussvc.state.updates import Batch
 
 
 def test_a_proposal_keeps_its_request_id_through_the_pause_after_a_failure() -> None:

@@ -5,8 +5,8 @@ from dataclasses import replace
 from clussvc.core.actions import LogRecord
 from clussvc.core.events import QuorumChangeReceived
 from clussvc.core.node import NodeCore
-from clussvc.membership.heartbeat import PeerReport
 from clussvc.model.settings import LAN
+from clussvc.quorum.membership.heartbeat import PeerReport
 from tests.unit.core.test_node import N1, N2, N3, PEERS, NodeHarness
 
 

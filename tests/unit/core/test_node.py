@@ -46,8 +46,38 @@ from clussvc.core.events import (
 from clussvc.core.node import NodeCore
 from clussvc.core.resources import START_REPORT_DELAY_MS
 from clussvc.core.shutdown import TERMINATE_TIMEOUT_MS
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import (
+from clussvc.model.config import PING_TARGETS, Config, Interface, Node
+from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.monitor_messages import (
+    BringOnline,
+    CrashCleanupFinished,
+    DeadmanFired,
+    EverythingTerminated,
+    LeaseExtended,
+    MonitorCommandRefused,
+    MonitorDied,
+    MonitorStarted,
+    NetworkHealed,
+    OpenResource,
+    PropertyChanged,
+    ResourceReported,
+    TakeOffline,
+    TerminateEverything,
+    TerminateResource,
+)
+from clussvc.model.reports import bad_argument
+from clussvc.model.settings import FAST, LAN
+from clussvc.model.states import MoveCause, NodePhase, ResourceState
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.quorum.membership.heartbeat import Heartbeat, ReceivedHeartbeat
+from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats
+from clussvc.quorum.membership.peer_addresses import Endpoint
+from clussvc.quorum.membership.regroup import RESTART_GRACE_MS
+from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
+from clussvc.state.apply.entry import apply
+from clussvc.state.nodes.connectivity import LinkStatus
+from clussvc.state.updates import (
     AssignGroup,
     ConfirmNodeDown,
     CreateCluster,
@@ -72,37 +102,7 @@ from clussvc.global_update.updates import (
     StopNode,
     Update,
 )
-from clussvc.linux.process.pauses import TICK_MS, PauseMeter, ThreadCounters
-from clussvc.membership.connectivity import LinkStatus
-from clussvc.membership.heartbeat import Heartbeat, ReceivedHeartbeat
-from clussvc.membership.heartbeat_sender import SendHeartbeats
-from clussvc.membership.peer_addresses import Endpoint
-from clussvc.membership.regroup import RESTART_GRACE_MS
-from clussvc.model.config import PING_TARGETS, Config, Interface, Node
-from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitor_messages import (
-    BringOnline,
-    CrashCleanupFinished,
-    DeadmanFired,
-    EverythingTerminated,
-    LeaseExtended,
-    MonitorCommandRefused,
-    MonitorDied,
-    MonitorStarted,
-    NetworkHealed,
-    OpenResource,
-    PropertyChanged,
-    ResourceReported,
-    TakeOffline,
-    TerminateEverything,
-    TerminateResource,
-)
-from clussvc.model.reports import bad_argument
-from clussvc.model.settings import FAST, LAN
-from clussvc.model.states import MoveCause, NodePhase, ResourceState
-from clussvc.resources.types.catalogue import built_in_declarations
-from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
+from clussvc.system.process.pauses import TICK_MS, PauseMeter, ThreadCounters
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 GROUP, APP, OWN = GroupId("cluster-group"), ResourceId("app"), ResourceId("own")

@@ -9,7 +9,17 @@ import pytest
 from clussvc.core.actions import CommandMonitor, StartMonitor, StopMonitor
 from clussvc.core.events import Tick
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
-from clussvc.global_update.updates import (
+from clussvc.groups.owner.failure_queue import FailureQueue
+from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.groups.owner.suspension import suspension_limit_ms
+from clussvc.groups.resources.monitor_pool import package_monitor
+from clussvc.groups.resources.monitor_session import MonitorSession
+from clussvc.groups.resources.state_machine import LocalResource
+from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.monitor_messages import BringOnline, EverythingTerminated, MonitorDied, ResourceReported
+from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
+from clussvc.model.states import NodePhase, ResourceState
+from clussvc.state.updates import (
     AssignGroup,
     CreateGroup,
     CreateResource,
@@ -17,16 +27,6 @@ from clussvc.global_update.updates import (
     OnlineResource,
     SetGroupProperties,
 )
-from clussvc.groups.owner.failure_queue import FailureQueue
-from clussvc.groups.owner.owned_groups import OwnedGroups
-from clussvc.groups.owner.suspension import suspension_limit_ms
-from clussvc.model.ids import GroupId, ResourceId
-from clussvc.model.monitor_messages import BringOnline, EverythingTerminated, MonitorDied, ResourceReported
-from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
-from clussvc.model.states import NodePhase, ResourceState
-from clussvc.resource_manager.monitor_pool import package_monitor
-from clussvc.resource_manager.monitor_session import MonitorSession
-from clussvc.resource_manager.state_machine import LocalResource
 from tests.unit.core.test_node import APP, GROUP, N1, NodeHarness, epoch_of
 
 KV, OTHER, PRIMARY = ResourceId("kv"), ResourceId("other"), ResourceId("primary")

@@ -7,13 +7,13 @@ from typing import Any
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.status.report import cluster_report
-from clussvc.global_update.apply.handlers import handle
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import ReportStates, ResourceFailure, ResourceStatus, Update
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView
+from clussvc.state.apply.handlers import handle
+from clussvc.state.result import Accepted
+from clussvc.state.updates import ReportStates, ResourceFailure, ResourceStatus, Update
 from tests.unit.groups.samples import N1, NOW_MS, SITE, cluster, group, resource
 
 MEMBER = LiveView(

@@ -43,9 +43,9 @@ def _lines(path, kind):
 
 def log_lines(tag_of, level):
     """The updates, the configuration, and the common properties that ``apply`` accepts at that level."""
-    from clussvc.global_update.updates import Batch, Update
     from clussvc.model import properties
     from clussvc.model.config import Config
+    from clussvc.state.updates import Batch, Update
 
     found = set(lines_of("Config", Config))
     for cls in typing.get_args(Update):

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update import format_versions
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.tags import tag_of
-from clussvc.monitor.protocol import Ping, Pong
+from clussvc.plugin.monitor_link.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
+from clussvc.state import format_versions
 from tests.unit.formats.layout import lines_of, log_lines
 
 HERE = Path(__file__).parent
@@ -72,7 +72,7 @@ def how_to_add():
     opening = f"Open level {level} first: see 'Add a functional level' in CONTRIBUTING.md. " * (level > LEVEL_MAX)
     return (
         f"{opening}Give a property level={level}, and list an update or a field with format {version} in"
-        " clussvc/global_update/format_versions.py."
+        " clussvc/state/format_versions.py."
     )
 
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from clussvc.compat import details, replica_status
 from clussvc.model.resources.durability import Durability, NodeOptions
-from clussvc.replication.rules.replica_lag import ReplicationProgress
-from clussvc.replication.rules.statuses import Wording, describe_replica, replica_statuses
+from clussvc.model.sentences import details, replica_status
 from clussvc.resources.types.postgresql.replication import status
+from clussvc.state.replication.replica_lag import ReplicationProgress
+from clussvc.state.replication.statuses import Wording, describe_replica, replica_statuses
 
 
 def primary_status(*remarks):

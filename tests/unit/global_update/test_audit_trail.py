@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc import codec
-from clussvc.global_update.apply.entry import Applied, apply
-from clussvc.global_update.updates import (
+from clussvc.model.config import Config
+from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId
+from clussvc.model.records import NOBODY, Author, ValueChange
+from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.security.secrets import MASK
+from clussvc.state.apply.entry import Applied, apply
+from clussvc.state.updates import (
     Batch,
     CreateGroup,
     CreateResource,
@@ -17,11 +21,7 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
     Update,
 )
-from clussvc.model.config import Config
-from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId
-from clussvc.model.records import NOBODY, Author, ValueChange
-from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
-from clussvc.model.security.secrets import MASK
+from clussvc.system import codec
 from tests.unit.global_update.world import APP, CREATE_CLUSTER, SQL, World
 
 ALICE = Author(who="alice", place="192.0.2.9", why="CHG-17")

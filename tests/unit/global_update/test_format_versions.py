@@ -6,9 +6,6 @@ from dataclasses import fields, replace
 
 import pytest
 
-from clussvc import codec
-from clussvc.global_update.format_versions import LATER_FIELDS, allowed_at_level, format_of, later_values, level_of
-from clussvc.global_update.updates import Batch, ClearFailures, CreateGroup, SetLevel
 from clussvc.model.config import Config, FenceDevice, Group, JoinToken, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, RequestId
@@ -16,6 +13,9 @@ from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.model.voting.witness import Witness
+from clussvc.state.format_versions import LATER_FIELDS, allowed_at_level, format_of, later_values, level_of
+from clussvc.state.updates import Batch, ClearFailures, CreateGroup, SetLevel
+from clussvc.system import codec
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 FIELDS_AT_FAB5760 = {

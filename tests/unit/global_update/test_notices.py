@@ -2,11 +2,11 @@
 
 from dataclasses import replace
 
-from clussvc.global_update.notice_queue import NoticeQueue
-from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.monitor_messages import ReloadFailed, WarningChanged
 from clussvc.model.states import ResourceState
 from clussvc.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, NoticeLimiter
+from clussvc.state.notice_queue import NoticeQueue
+from clussvc.state.updates import SetResourceProperties
 from tests.unit.global_update.world import APP, N1, N2, three_nodes
 
 OLD = {"CommandLine": "sleep 1000"}

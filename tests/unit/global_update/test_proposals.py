@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.proposals import (
+from clussvc.model import reports
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.state.proposals import (
     COMMAND_TIMEOUT_MS,
     COMMANDS_MAX,
     PROPOSAL_TIMEOUT_MS,
@@ -16,9 +18,7 @@ from clussvc.global_update.proposals import (
     Propose,
     Reply,
 )
-from clussvc.global_update.updates import Batch
-from clussvc.model import reports
-from clussvc.model.ids import NodeId, RequestId
+from clussvc.state.updates import Batch
 
 NOTHING = Batch(updates=())
 REFUSAL = reports.bad_argument("no")

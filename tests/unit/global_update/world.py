@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.apply.entry import Applied, apply
-from clussvc.global_update.updates import (
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.records import Record
+from clussvc.model.states import ResourceState
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.apply.entry import Applied, apply
+from clussvc.state.updates import (
     AddDependency,
     AddJoinToken,
     AdmitNode,
@@ -21,12 +27,6 @@ from clussvc.global_update.updates import (
     SetVoter,
     Update,
 )
-from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.records import Record
-from clussvc.model.states import ResourceState
-from clussvc.resources.types.catalogue import built_in_declarations
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 CORE, SQL, WEB = GroupId("core"), GroupId("sql"), GroupId("web")

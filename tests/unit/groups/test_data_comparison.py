@@ -7,9 +7,6 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.checks.promotion import force_update
-from clussvc.global_update.apply.replicas.outdated_history import await_positions
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import DeleteResource, SetNodeAttributes
 from clussvc.groups.data_comparison import needs_comparison
 from clussvc.groups.impact.losses import lost_data
 from clussvc.groups.switchover import primary_view, stalled_comparison
@@ -17,8 +14,11 @@ from clussvc.model.resources.clone_state import member_attribute, primary_attrib
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.resources.switchover import DataReport, PrimaryRecord, ReplicaReport, encode_record
 from clussvc.model.states import ResourceState
-from clussvc.replication.rules.comparison import compare, digest
-from clussvc.replication.rules.strictness import durability_of, missing_strict_replicas, with_strictness
+from clussvc.state.apply.replicas.outdated_history import await_positions
+from clussvc.state.replication.comparison import compare, digest
+from clussvc.state.replication.strictness import durability_of, missing_strict_replicas, with_strictness
+from clussvc.state.result import with_resources
+from clussvc.state.updates import DeleteResource, SetNodeAttributes
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
 

@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc import codec
 from clussvc.admin.checks.probes import start_refusal
-from clussvc.global_update import updates
 from clussvc.groups.probing import conflicts, is_exclusive, probe_for, with_alternatives
 from clussvc.model.config import Config
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.states import ResourceState
+from clussvc.state import updates
+from clussvc.system import codec
 from tests.scenarios.test_planner import World
 from tests.unit.groups.samples import cluster, group, resource
 

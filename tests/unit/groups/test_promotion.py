@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import ForcePrimary, OnlineGroup, Proposal, SetNodeAttributes, SetSyncSet
 from clussvc.groups.promotion import owner_obstacle
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.clone_state import promotion_attribute
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.states import StartWait
+from clussvc.state.apply.entry import apply
+from clussvc.state.result import with_groups, with_resources
+from clussvc.state.updates import ForcePrimary, OnlineGroup, Proposal, SetNodeAttributes, SetSyncSet
 from tests.scenarios.test_planner import World, happen
 
 

@@ -8,8 +8,13 @@ import pytest
 
 from clussvc.diagnostics.rules.replication import _replica
 from clussvc.diagnostics.validate.switchovers import switchover_findings, switchover_notes
-from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import (
+from clussvc.groups.impact.losses import doubtful_switchovers
+from clussvc.groups.switchover import awaits_demotion, forced_position, primary_view
+from clussvc.model.resources.clone_state import member_attribute, primary_attribute
+from clussvc.model.resources.switchover import FinalPosition, PrimaryRecord, ReplicaReport, encode_record
+from clussvc.model.states import MoveCause
+from clussvc.state.result import with_groups, with_resources
+from clussvc.state.updates import (
     Batch,
     ForcePrimary,
     GroupReleased,
@@ -19,11 +24,6 @@ from clussvc.global_update.updates import (
     SetNodeAttributes,
     StopNode,
 )
-from clussvc.groups.impact.losses import doubtful_switchovers
-from clussvc.groups.switchover import awaits_demotion, forced_position, primary_view
-from clussvc.model.resources.clone_state import member_attribute, primary_attribute
-from clussvc.model.resources.switchover import FinalPosition, PrimaryRecord, ReplicaReport, encode_record
-from clussvc.model.states import MoveCause
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
 

@@ -6,14 +6,14 @@ import pytest
 
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.diagnostics.rules.replication import replications
-from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import MoveGroup
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.takeover import awaits_test
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.switchover import ReplicaReport
 from clussvc.model.states import MoveCause
-from clussvc.replication.rules.takeover import delay_key
+from clussvc.state.replication.takeover import delay_key
+from clussvc.state.result import with_groups, with_resources
+from clussvc.state.updates import MoveGroup
 from tests.unit.groups.test_switchover import record, reporting
 
 TESTABLE = ReplicaReport(current=True, is_testable=True)

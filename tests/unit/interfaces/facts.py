@@ -21,16 +21,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import clussvc.plugin
-from clussvc import api, codec
+from clussvc import api
+from clussvc.api.engine.arguments import unpack
+from clussvc.api.engine.kind import kind_of
+from clussvc.api.engine.runner import next_step
 from clussvc.api.requests import Declaration, StartType
 from clussvc.api.support.roles import Role, find_role
-from clussvc.global_update.updates import Batch, CancelOperation, Proposal
 from clussvc.model.levels import FORMAT_OF_LEVEL
 from clussvc.model.operations import find_operation
 from clussvc.model.records import Author
-from clussvc.operations.arguments import unpack
-from clussvc.operations.kind import kind_of
-from clussvc.operations.runner import next_step
+from clussvc.state.updates import Batch, CancelOperation, Proposal
+from clussvc.system import codec
 from cluster_cli.http_api import openapi
 from tests.operations.harness import cancel
 from tests.operations.test_interruptions import SCENARIOS

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.operations.arguments import pack, unpack
+from clussvc.api.engine.arguments import pack, unpack
 from tests.operations.test_interruptions import SCENARIOS
 from tests.unit.interfaces import facts
 from tests.unit.interfaces.facts import breaks, read_pins

@@ -6,8 +6,8 @@ import ipaddress
 
 import pytest
 
-from clussvc.linux.net.interface_choice import choose_interface
-from clussvc.linux.net.rtnetlink import IFF_LOWER_UP, IFF_RUNNING, IFF_UP, Address, Link
+from clussvc.system.net.interface_choice import choose_interface
+from clussvc.system.net.rtnetlink import IFF_LOWER_UP, IFF_RUNNING, IFF_UP, Address, Link
 
 VIP = ipaddress.IPv4Address("10.77.5.200")
 

@@ -4,9 +4,9 @@ import subprocess
 
 import pytest
 
-from clussvc.linux.process import limits
-from clussvc.linux.process.cgroups import SERVICE_LEAF, ControlGroup
 from clussvc.model.errors import ClusterError
+from clussvc.system.process import limits
+from clussvc.system.process.cgroups import SERVICE_LEAF, ControlGroup
 
 
 @pytest.fixture

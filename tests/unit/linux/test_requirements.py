@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-from clussvc.linux import syscalls
-from clussvc.linux.requirements import check_platform
 from clussvc.service.main import main
+from clussvc.system import syscalls
+from clussvc.system.requirements import check_platform
 
 NO_SUCH_CALL = 100_000
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.timed_queue import TimedQueue
+from clussvc.system.timed_queue import TimedQueue
 from tests.unit.monitor.test_aborts import WAIT_S, ends, strikes
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 
-from clussvc.linux.wakeup import Wakeup
+from clussvc.system.wakeup import Wakeup
 
 
 def test_signals_before_a_wait_end_only_that_wait() -> None:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from clussvc.comms.heartbeats import PHASES, parse_heartbeat
-from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.consensus.transport.heartbeats import PHASES, parse_heartbeat
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.settings import LAN
 from clussvc.model.states import NodePhase
-from clussvc.native import Heartbeats
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.system.native import Heartbeats
 
 KEY = b"k" * 16
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Trigger
 from clussvc.model.config import Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Trigger
 
 SAFETY = Path(__file__).resolve().parents[3] / "docs" / "safety.md"
 BOOT = 5

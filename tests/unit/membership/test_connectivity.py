@@ -9,7 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.membership.connectivity import (
+from clussvc.model.config import Config, Interface, Network, Node, default_network
+from clussvc.model.ids import ClusterId, NodeId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.states import InterfaceState, NetworkState
+from clussvc.state.nodes.connectivity import (
     LinkStatus,
     connected_pairs,
     has_new_fault,
@@ -19,10 +23,6 @@ from clussvc.membership.connectivity import (
     subnets,
     working_client_networks,
 )
-from clussvc.model.config import Config, Interface, Network, Node, default_network
-from clussvc.model.ids import ClusterId, NodeId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.states import InterfaceState, NetworkState
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 UP, UNREACHABLE, FAILED, UNAVAILABLE = (

@@ -6,10 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import FencingFailed, NodeFenced
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.fence_levels import device_defect
-from clussvc.membership.fencing import (
+from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.settings import LAN
+from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.fencing import (
     IN_FLIGHT_MS,
     RELEASE_GRACE_MS,
     RETRY_MS,
@@ -17,12 +20,9 @@ from clussvc.membership.fencing import (
     FenceOrder,
     agent_parameters,
 )
-from clussvc.membership.regroup import RESTART_GRACE_MS, declare_down
-from clussvc.model.config import Config, FenceDevice, Node
-from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.settings import LAN
-from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.regroup import RESTART_GRACE_MS, declare_down
+from clussvc.state.nodes.fence_levels import device_defect
+from clussvc.state.updates import FencingFailed, NodeFenced
 from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 

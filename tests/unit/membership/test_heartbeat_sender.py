@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.heartbeat_sender import PROBE_AFTER_MS, HeartbeatPayload, HeartbeatSender, short_lease_ms
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership.heartbeat import HeartbeatTable
+from clussvc.quorum.membership.heartbeat_sender import PROBE_AFTER_MS, HeartbeatPayload, HeartbeatSender, short_lease_ms
 
 N1, N2 = NodeId(1), NodeId(2)
 MEMBER = HeartbeatPayload(

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.membership.connectivity import LinkStatus
-from clussvc.membership.interface_reports import CHECK_INTERVAL_MS, SETTLE_MS, InterfaceReporter
 from clussvc.model.config import Config, Interface
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import WAN
+from clussvc.quorum.membership.interface_reports import CHECK_INTERVAL_MS, SETTLE_MS, InterfaceReporter
+from clussvc.state.nodes.connectivity import LinkStatus
 
 from .test_connectivity import N1, N2, N3, cluster
 

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable, PeerReport, ReceivedHeartbeat
-from clussvc.membership.link_diagnosis import (
+from clussvc.model.ids import NodeId
+from clussvc.model.settings import LAN
+from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership.heartbeat import Heartbeat, HeartbeatTable, PeerReport, ReceivedHeartbeat
+from clussvc.quorum.membership.link_diagnosis import (
     FORGET_AFTER_MS,
     LAG_MS,
     NO_HEARTBEAT_MS,
@@ -17,10 +20,7 @@ from clussvc.membership.link_diagnosis import (
     diagnose_self,
     unhealthy_nodes,
 )
-from clussvc.membership.node_health import NodeProbeResult
-from clussvc.model.ids import NodeId
-from clussvc.model.settings import LAN
-from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership.node_health import NodeProbeResult
 from tests.unit.groups.samples import cluster, node
 
 N1, N2 = NodeId(1), NodeId(2)

@@ -6,8 +6,12 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable, PeerReport, ReceivedHeartbeat
-from clussvc.membership.node_health import (
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum, slowest_silence_ms
+from clussvc.model.settings import LAN, PROFILES
+from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.membership.heartbeat import Heartbeat, HeartbeatTable, PeerReport, ReceivedHeartbeat
+from clussvc.quorum.membership.node_health import (
     BEHIND_MS,
     LogContact,
     NodeHealth,
@@ -16,10 +20,6 @@ from clussvc.membership.node_health import (
     report_after_ms,
     withdraw_after_ms,
 )
-from clussvc.model.ids import NodeId
-from clussvc.model.quorum import Quorum, slowest_silence_ms
-from clussvc.model.settings import LAN, PROFILES
-from clussvc.model.states import HealthFault, NodePhase
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 ALL = frozenset({N1, N2, N3})

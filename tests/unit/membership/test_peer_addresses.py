@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import SetNetworkProperties, SetNodeAddresses
-from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
 from clussvc.model.config import Config
 from clussvc.model.ids import NetworkId, NodeId
+from clussvc.quorum.membership.peer_addresses import Endpoint, PeerAddresses
+from clussvc.state.updates import SetNetworkProperties, SetNodeAddresses
 from tests.unit.global_update.world import World, three_nodes
 
 N1, N2 = NodeId(1), NodeId(2)

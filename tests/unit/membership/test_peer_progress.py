@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from clussvc.membership.heartbeat import Heartbeat
-from clussvc.membership.peer_progress import PAUSE_MS, PeerProgress, was_reverted_to_single_node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.heartbeat import Heartbeat
+from clussvc.quorum.membership.peer_progress import PAUSE_MS, PeerProgress, was_reverted_to_single_node
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 

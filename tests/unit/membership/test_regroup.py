@@ -6,16 +6,16 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import NodeDown, NodeUp, Proposal
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, level_blocker, outdated_nodes
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.quorum import Quorum, slowest_silence_ms
 from clussvc.model.settings import LAN, SELF_FENCE_MS
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.regroup import RESTART_GRACE_MS, admit, declare_down, level_blocker, outdated_nodes
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import NodeDown, NodeUp, Proposal
 from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 

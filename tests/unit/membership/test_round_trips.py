@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.membership.heartbeat import Heartbeat, PeerReport, ReceivedHeartbeat
-from clussvc.membership.round_trips import VALID_MS, RoundTrips
-from clussvc.membership.timing_advice import TimingMeasured, advise
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.heartbeat import Heartbeat, PeerReport, ReceivedHeartbeat
+from clussvc.quorum.membership.round_trips import VALID_MS, RoundTrips
+from clussvc.quorum.membership.timing_advice import TimingMeasured, advise
 
 N1, N2 = NodeId(1), NodeId(2)
 

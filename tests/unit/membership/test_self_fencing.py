@@ -2,11 +2,11 @@
 
 import pytest
 
-from clussvc.membership.self_fencing import watchdog_timeout_s
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import LAN
+from clussvc.quorum.membership.self_fencing import watchdog_timeout_s
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.membership.timing_advice import TimingMeasured, advise
 from clussvc.model.settings import FAST, LAN
+from clussvc.quorum.membership.timing_advice import TimingMeasured, advise
 
 
 def measured(*, interval_ms: int = 100, sent: int = 0, core: int = 0, gap_ms: int = 100) -> TimingMeasured:

@@ -8,15 +8,15 @@ from unittest import mock
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.apply.resource_types import with_types
-from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import Batch, CreateGroup, CreateResource, OnlineGroup, Proposal, Update
 from clussvc.model import index
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.apply.entry import apply
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.result import with_groups, with_resources
+from clussvc.state.updates import Batch, CreateGroup, CreateResource, OnlineGroup, Proposal, Update
 
 GROUPS = [Group(id=GroupId(f"g{n}"), name=f"Group {n}") for n in range(3)]
 EMPTY = with_types(

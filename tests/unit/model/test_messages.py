@@ -12,14 +12,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from clussvc import codec
 from clussvc.admin.redaction import redact_report
-from clussvc.global_update.refusals import property_changed
 from clussvc.model import reports
 from clussvc.model.messages import Flag, Message, Suggestion, Syntax, encodable, render, without_outcome
 from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import MASK
+from clussvc.state.refusals import property_changed
+from clussvc.system import codec
 
 
 def received(report):

@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from clussvc.patching.values.schedule import parse_schedule
+from clussvc.model.patching.schedule import parse_schedule
 
 
 def ms(text):

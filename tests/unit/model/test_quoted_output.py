@@ -2,10 +2,10 @@
 
 import pytest
 
-from clussvc.compat.details import fails_alone, is_crash_loop, is_restart_due
 from clussvc.model.resources.failures import CRASH_LOOP, FAILS_ALONE, RESTART_DUE, failed_operation
 from clussvc.model.security.quoted_output import WITHHELD, without_output
-from clussvc.resources.sdk.output_tail import with_output
+from clussvc.model.sentences.details import fails_alone, is_crash_loop, is_restart_due
+from clussvc.plugin.sdk.output_tail import with_output
 
 
 @pytest.mark.parametrize(

@@ -12,11 +12,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.linux.process.programs import run_tool
-from clussvc.linux.process.tree import children_of_thread
 from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.states import StateChangeReason
-from clussvc.monitor.calls.active_calls import ActiveCalls
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.failsafe.deadman import StartGate
 from clussvc.monitor.failsafe.undo_log import UndoLog
@@ -25,6 +22,9 @@ from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import Spawner
 from clussvc.monitor.process.tags import ProcessTags
+from clussvc.plugin.monitor_link.active_calls import ActiveCalls
+from clussvc.system.process.programs import run_tool
+from clussvc.system.process.tree import children_of_thread
 from tests.waiting import LIMIT_S, wait_until
 
 

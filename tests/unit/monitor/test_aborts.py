@@ -10,10 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.linux.process.procfs import open_files, stat_fields
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.monitor.calls.active_calls import ActiveCalls
 from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.calls.workers import Call, CallAborted, CallKind, CallPool
 from clussvc.monitor.checkpoints import CheckpointManager
@@ -21,6 +18,9 @@ from clussvc.monitor.fd_watcher import FdWatcher
 from clussvc.monitor.main_loop import MainLoop
 from clussvc.monitor.process.spawner import Spawner, SpawnRequest
 from clussvc.monitor.process.tags import ProcessTags
+from clussvc.plugin.monitor_link.active_calls import ActiveCalls
+from clussvc.system.process.procfs import open_files, stat_fields
+from clussvc.system.syscalls import monotonic_ms
 from tests.waiting import wait_until
 
 WAIT_S = 20

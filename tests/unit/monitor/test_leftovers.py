@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.send_queues import SendQueue, queues_of
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.client.leftovers import release_leftovers
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.nlb.config.properties import TYPE_NAME
-from clussvc.nlb.nic import interface, sysctl
+from clussvc.resources.types.nlb.nic import interface, sysctl
+from clussvc.system.process.send_queues import SendQueue, queues_of
 
 
 def test_a_release_does_not_wait_for_a_lock_of_the_monitor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -24,7 +24,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
 )
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.monitor.protocol import FRAME_BYTES_MAX, FrameReader, Ping, Pong, command_codec, report_codec
+from clussvc.plugin.monitor_link.protocol import FRAME_BYTES_MAX, FrameReader, Ping, Pong, command_codec, report_codec
 
 RES = ResourceId("r")
 SPEC = ResourceSpec(

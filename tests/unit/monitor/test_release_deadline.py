@@ -2,9 +2,9 @@
 
 import pytest
 
-from clussvc.linux.process import pauses
-from clussvc.linux.process.pauses import PAUSE_MS_MIN, TICK_MS, Countdown, PauseMeter, ThreadCounters
 from clussvc.monitor.failsafe.self_fence import ReleaseDeadline
+from clussvc.system.process import pauses
+from clussvc.system.process.pauses import PAUSE_MS_MIN, TICK_MS, Countdown, PauseMeter, ThreadCounters
 
 BUDGET_MS = 150
 LOST_MS_MAX = TICK_MS + PAUSE_MS_MIN

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from clussvc.global_update.notice_queue import QUEUE_MAX, NoticeQueue
+from clussvc.groups.resources.property_changes import CHANGES_MAX, PropertyChanges
 from clussvc.model.monitor_messages import PropertyChanged
-from clussvc.resource_manager.property_changes import CHANGES_MAX, PropertyChanges
+from clussvc.state.notice_queue import QUEUE_MAX, NoticeQueue
 from tests.unit.global_update.test_notices import SLOW, running
 from tests.unit.global_update.world import APP, N1
 

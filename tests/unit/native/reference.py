@@ -6,10 +6,10 @@ import struct
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from clussvc.native import siphash128
+from clussvc.system.native import siphash128
 
 if TYPE_CHECKING:
-    from clussvc.native import HeartbeatTuple
+    from clussvc.system.native import HeartbeatTuple
 
 HEADER = struct.Struct("<4sBBHQQQ")
 CONTENT = struct.Struct("<BBIQIB")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.comms.heartbeats import parse_heartbeat
-from clussvc.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
+from clussvc.consensus.transport.heartbeats import parse_heartbeat
 from clussvc.model.ids import NodeId
-from clussvc.native import Heartbeats
+from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
+from clussvc.system.native import Heartbeats
 from tests.unit.native.reference import CONTENT, HEADER, PEER_REPORT
 from tests.unit.native.test_heartbeats import KEY, MEMBER, datagram, vouch
 

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.comms.heartbeats import parse_heartbeat
-from clussvc.native import Heartbeats
+from clussvc.consensus.transport.heartbeats import parse_heartbeat
+from clussvc.system.native import Heartbeats
 from tests.unit.native.reference import CONTENT, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
 KEY = b"k" * 16

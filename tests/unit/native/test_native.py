@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.native import crc32c, crc32c_by_tables, siphash128
+from clussvc.system.native import crc32c, crc32c_by_tables, siphash128
 
 KEY = bytes(range(16))
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.comms.heartbeats import parse_heartbeat
-from clussvc.membership.heartbeat import OTHER_NODES, HeartbeatTable, ReceivedHeartbeat
+from clussvc.consensus.transport.heartbeats import parse_heartbeat
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
-from clussvc.native import Heartbeats
+from clussvc.quorum.membership.heartbeat import OTHER_NODES, HeartbeatTable, ReceivedHeartbeat
+from clussvc.system.native import Heartbeats
 from tests.unit.native.test_heartbeats import heartbeats, vouch
 
 

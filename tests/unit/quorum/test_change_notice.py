@@ -7,10 +7,10 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc import codec
 from clussvc.model.ids import NodeId
 from clussvc.quorum import change_notice
 from clussvc.quorum.change_notice import GenerationNotice, StateAssembler, StateChunk, split_state
+from clussvc.system import codec
 
 N1, N2 = NodeId(1), NodeId(2)
 

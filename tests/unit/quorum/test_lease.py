@@ -6,8 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.regroup import declare_down, settled
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
@@ -15,6 +13,8 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost
 from clussvc.quorum.lease import QuorumLease
+from clussvc.quorum.membership.failure_quorum import FailureQuorum
+from clussvc.quorum.membership.regroup import declare_down, settled
 from clussvc.quorum.switch import log_switch_blocker
 from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer

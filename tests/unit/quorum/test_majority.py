@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.ids import NodeId
-from clussvc.quorum.majority import is_majority, votes_needed
+from clussvc.state.nodes.majority import is_majority, votes_needed
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, SetVoter
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
@@ -15,6 +14,7 @@ from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness
 from clussvc.quorum.tie_breaker import VoteStep, next_step
 from clussvc.quorum.virtual_voter import WitnessDecision, dropped_vote_voter, witness_voter
+from clussvc.state.updates import CloseWitness, DropVote, OpenWitness, SetVoter
 from tests.unit.groups.samples import BUILT_IN_TYPES
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 

@@ -9,8 +9,6 @@ import pytest
 from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.views import dto
 from clussvc.diagnostics.rules.two_nodes import tie_cause, tie_warnings
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import NodeUp, OpenWitness, Proposal, SetClusterProperties, SetQuorum, Update
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
@@ -19,6 +17,8 @@ from clussvc.model.quorum import QuorumKind
 from clussvc.model.states import NodePhase
 from clussvc.model.view import TIE_REMEDY, LiveView, PeerView
 from clussvc.model.voting.witness import Witness
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import NodeUp, OpenWitness, Proposal, SetClusterProperties, SetQuorum, Update
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)

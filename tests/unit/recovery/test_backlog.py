@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.replication.rules.backlog import Backlogs
+from clussvc.state.replication.backlog import Backlogs
 
 MB = 1_000_000
 

@@ -4,18 +4,18 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.compat.replay_backlog import describe_backlog
 from clussvc.diagnostics.prediction import expected_outages
 from clussvc.diagnostics.rules.recovery_problems import recovery_problems, wait_findings
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.global_update.apply.resource_types import with_types
-from clussvc.global_update.result import with_node
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
+from clussvc.model.sentences.replay_backlog import describe_backlog
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.result import with_node
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = {"addresses": ("192.0.2.1",), "port": 1, "up": True, "voter": True, "joining": False}

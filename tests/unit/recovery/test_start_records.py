@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 from clussvc.groups.owner.start_records import begin_start, record_start
+from clussvc.groups.resources.state_machine import LocalFailure, LocalResource
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.state_machine import LocalFailure, LocalResource
 from tests.unit.recovery.test_prediction import cluster, resource
 
 

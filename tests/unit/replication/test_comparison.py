@@ -7,7 +7,7 @@ import pytest
 
 from clussvc.model.resources.switchover import DataReport
 from clussvc.monitor.calls.data_reporter import survey_data
-from clussvc.replication.rules.comparison import compare
+from clussvc.state.replication.comparison import compare
 
 
 def replica(history):

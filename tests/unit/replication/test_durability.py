@@ -7,11 +7,11 @@ import itertools
 import pytest
 
 from clussvc.model.resources.durability import Durability
-from clussvc.replication.rules.durability import CommitRule, SyncSet, commit_rule, next_step
-from clussvc.replication.rules.read_quorum import PeerReport, Verdict, decide
-from clussvc.replication.rules.sync_set import ReplicationView
 from clussvc.resources.types.postgresql.replication.sync import priorities_in, standby_settings
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
+from clussvc.state.replication.durability import CommitRule, SyncSet, commit_rule, next_step
+from clussvc.state.replication.read_quorum import PeerReport, Verdict, decide
+from clussvc.state.replication.sync_set import ReplicationView
 
 MODES = [Durability(count=count, strict=strict) for count in range(4) for strict in (False, True)]
 ANY_1 = Durability(count=1)

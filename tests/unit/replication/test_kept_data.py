@@ -2,10 +2,9 @@
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.monitor.volumes.data_volume import kept_data_problem
-from clussvc.replication.sdk.kept_data import (
+from clussvc.plugin.replication.kept_data import (
     RESERVE_BYTES,
     KeptData,
     is_expendable,
@@ -14,6 +13,7 @@ from clussvc.replication.sdk.kept_data import (
     make_room,
     new_label,
 )
+from clussvc.system.guarded import GuardedPath
 
 MIB = 1 << 20
 PROTECTED = "diverged-20250101T000000"

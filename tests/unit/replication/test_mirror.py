@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import pytest
 
-from clussvc.replication.rules import mirror
-from clussvc.replication.rules.mirror import Disk, DrbdState, Link, Promote, Refuse, Step, Trust, Wait
+from clussvc.resources.types.mirror import rules as mirror
+from clussvc.resources.types.mirror.rules import Disk, DrbdState, Link, Promote, Refuse, Step, Trust, Wait
 
 BOTH = frozenset("AB")
 FAULTS_MAX = 3

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.resources.durability import Durability
-from clussvc.replication.rules.durability import eligible
-from clussvc.replication.rules.probation import BACK_OFF_MS, FORGIVEN_AFTER_MS, Probation
-from clussvc.replication.rules.replica_lag import ReplicaConnection, ReplicaTracker
-from clussvc.replication.rules.sync_set import ReplicationView
+from clussvc.state.replication.durability import eligible
+from clussvc.state.replication.probation import BACK_OFF_MS, FORGIVEN_AFTER_MS, Probation
+from clussvc.state.replication.replica_lag import ReplicaConnection, ReplicaTracker
+from clussvc.state.replication.sync_set import ReplicationView
 
 B, NONE = frozenset("B"), frozenset()
 

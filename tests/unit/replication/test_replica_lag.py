@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.replication.rules.replica_lag import (
+from clussvc.state.replication.replica_lag import (
     DISCONNECTED_TIMEOUT_MS,
     LAG_BYTES_MAX,
     REPLAY_TIMEOUT_MS,
@@ -12,7 +12,7 @@ from clussvc.replication.rules.replica_lag import (
     ReplicationProgress,
     ReplicaTracker,
 )
-from clussvc.replication.rules.statuses import Wording, replica_statuses
+from clussvc.state.replication.statuses import Wording, replica_statuses
 
 BOTH = frozenset("BC")
 

@@ -7,8 +7,8 @@ import pytest
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
-from clussvc.replication.rules.exclusions import exclusions
-from clussvc.resources.types.leadership import Leadership
+from clussvc.plugin.replication.leadership import Leadership
+from clussvc.state.replication.exclusions import exclusions
 
 
 def excluded(owner, sites, **private):

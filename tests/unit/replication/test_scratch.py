@@ -2,10 +2,10 @@
 
 import subprocess
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.tree import started_at
+from clussvc.plugin.replica_admin.restore_tests import scratch
 from clussvc.plugin.replication import Restored, RestoreTestable
-from clussvc.replication.restore_tests import scratch
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.tree import started_at
 
 
 def run(directory, body, **values):

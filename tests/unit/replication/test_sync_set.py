@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from clussvc.replication.rules.sync_set import ReplicationView, SetPromotable, SetRequired, next_step
+from clussvc.state.replication.sync_set import ReplicationView, SetPromotable, SetRequired, next_step
 
 NODES = frozenset("ABC")
 COMMITS = 2

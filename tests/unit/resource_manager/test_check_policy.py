@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.groups.resources.check_policy import FLAP_HOLD_MS, FLAPS
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.check_policy import FLAP_HOLD_MS, FLAPS
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 
 

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc.model.ids import ResourceId
-from clussvc.resource_manager.dependency import (
+from clussvc.state.resources.dependency import (
     connected,
     dependents_closure,
     find_cycle,

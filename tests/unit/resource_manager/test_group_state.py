@@ -7,7 +7,7 @@ import pytest
 from clussvc.model.config import Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.states import GroupState, ResourceState
-from clussvc.resource_manager.group_state import group_state
+from clussvc.state.resources.group_state import group_state
 
 ON, OFF, FAILED = ResourceState.ONLINE, ResourceState.OFFLINE, ResourceState.FAILED
 

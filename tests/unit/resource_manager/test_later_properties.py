@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.resource_types import with_types
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
-from clussvc.resource_manager.mistakes import mistakes_of
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import cluster, group, resource
 
 TOASTER = TypeDeclaration(name="Toaster", description="", private=(PropertyInfo(name="Slots", kind="D", level=5),))

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied
-from clussvc.resource_manager.monitor_pool import (
+from clussvc.groups.resources.monitor_pool import (
     RESTART_PAUSE_MS,
     RESTARTS_AT_ONCE_MAX,
     STABLE_AFTER_MS,
     SUSPICION_MS,
     MonitorPool,
 )
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied
 
 A, B, C = ResourceId("a"), ResourceId("b"), ResourceId("c")
 

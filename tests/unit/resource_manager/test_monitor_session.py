@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.groups.resources.monitor_session import MonitorSession, StartMonitor, StopMonitor
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -17,7 +18,6 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
 )
 from clussvc.model.settings import LAN
-from clussvc.resource_manager.monitor_session import MonitorSession, StartMonitor, StopMonitor
 
 A, B = ResourceId("a"), ResourceId("b")
 

@@ -8,7 +8,7 @@ from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from clussvc.monitor import service_link
 from clussvc.monitor.main_loop import MainLoop
-from clussvc.monitor.protocol import report_codec
+from clussvc.plugin.monitor_link.protocol import report_codec
 
 ONLINE = ResourceReported(resource="a", epoch=1, state=ResourceState.ONLINE)
 FAILED = ResourceReported(resource="a", epoch=1, state=ResourceState.FAILED)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.resource_manager.restart_policy import (
+from clussvc.groups.resources.restart_policy import (
     FAILURE_EXPIRY_MS,
     STABLE_AFTER_MS,
     RestartBackoff,

@@ -6,8 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc import codec
-from clussvc.global_update.updates import RegisterType, SetLevel
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.resources.resource_type import (
     PropertyInfo,
@@ -15,8 +13,10 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     for_level,
 )
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.resources.known_types import find_type
+from clussvc.state.updates import RegisterType, SetLevel
+from clussvc.system import codec
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 BUILT_IN = {info.name: info for info in built_in_declarations()}

@@ -12,7 +12,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc import codec
 from clussvc.model.resources.resource_type import (
     ExclusiveClaim,
     PropertyInfo,
@@ -23,11 +22,12 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     stands_for,
 )
-from clussvc.resource_manager.value_rules import prefix_length
-from clussvc.resources.type_info import ResourceTypeInfo, check_private
-from clussvc.resources.types import catalogue
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk import catalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.types.base import ResourceType
+from clussvc.plugin.types.type_info import ResourceTypeInfo, check_private
+from clussvc.state.resources.value_rules import prefix_length
+from clussvc.system import codec
 
 BUILT_IN = {each.name: each for each in built_in_declarations()}
 VERSIONS = Path(__file__).with_name("declarations.txt")

@@ -7,9 +7,9 @@ import json
 import pytest
 
 from clussvc.core.events import PeerMoved
-from clussvc.membership.peer_addresses import Endpoint
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.quorum.membership.peer_addresses import Endpoint
 from clussvc.service.workers.address_announcer import AddressAnnouncer, handle_announcement
 from tests.unit.global_update.world import three_nodes
 

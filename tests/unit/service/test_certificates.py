@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms import authority as authority_module
-from clussvc.comms.authority import (
+from clussvc.consensus.transport import authority as authority_module
+from clussvc.consensus.transport.authority import (
     Authority,
     NodeIdentity,
     expiry_of,
@@ -18,7 +18,7 @@ from clussvc.comms.authority import (
 )
 from clussvc.service.pki import certificates
 from clussvc.service.pki.certificates import CertificateManager
-from clussvc.tls import NO_CHECK_TIME
+from clussvc.system.tls import NO_CHECK_TIME
 from tests.adapters.comms.tls_contexts import client_context, server_context
 
 FOUNDED = authority_module.today()

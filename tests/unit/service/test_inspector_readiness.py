@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.resources.types.network.ip_address import IPAddress
 from clussvc.service.resource_types import inspector
 from clussvc.service.type_inspector_main import answer

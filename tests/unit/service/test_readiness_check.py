@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import AssignGroup, CreateGroup, CreateResource, ReportUnready, SetResourceProperties
 from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Interface
 from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.readiness_check import ReadinessChecker
+from clussvc.state.updates import AssignGroup, CreateGroup, CreateResource, ReportUnready, SetResourceProperties
 from tests.unit.global_update.apply.test_resource_types import newest
 from tests.unit.global_update.world import APP, DISK, N1, N2, SQL, WEB
 

@@ -11,10 +11,9 @@ from unittest import mock
 
 import pytest
 
-from clussvc.configdb.store import DatabaseFull
+from clussvc.consensus.database.store import DatabaseFull
 from clussvc.core.actions import StopService
 from clussvc.core.events import CommandArrived, Committed, Tick
-from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, NodeId
@@ -22,6 +21,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record
 from clussvc.service import runtime
 from clussvc.service.runtime import INBOX_MAX, HistoryWriter, Inbox, Runtime
+from clussvc.state.updates import SetClusterProperties
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.suite("loopback")

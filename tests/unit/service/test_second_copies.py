@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import AssignGroup, CreateResource
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.second_copies import PROBES_MAX, CopyDetector
+from clussvc.state.result import with_resources
+from clussvc.state.updates import AssignGroup, CreateResource
 from tests.unit.global_update.apply.test_resource_types import newest
 from tests.unit.global_update.world import N1, N2, SQL
 

@@ -7,13 +7,13 @@ import ssl
 
 import pytest
 
-from clussvc.comms.authority import Authority, expiry_of, identity_of, signed_by
-from clussvc.comms.key_ring import HISTORY_FILES, KEY_FILES, KeyRing
-from clussvc.linux.guarded import GuardedPath
+from clussvc.consensus.transport.authority import Authority, expiry_of, identity_of, signed_by
+from clussvc.consensus.transport.key_ring import HISTORY_FILES, KEY_FILES, KeyRing
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.service.pki import server_certificates
 from clussvc.service.pki.server_certificates import LINKS_MAX, server_certificate, trusted_authorities
+from clussvc.system.guarded import GuardedPath
 
 HOSTS = ("node 1", "192.0.2.1", "2001:db8::50", "sql.example.com")
 IDENTITY = ServerIdentity(service="sql", hosts=HOSTS, peers_have_certificates=True)

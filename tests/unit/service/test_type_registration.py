@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import RegisterType, ReportMissingTypes
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.service.resource_types.registration import TypeRegistrar
+from clussvc.state.updates import RegisterType, ReportMissingTypes
 from tests.unit.global_update.apply.test_resource_types import MARKER, newest
 from tests.unit.global_update.world import N1
 

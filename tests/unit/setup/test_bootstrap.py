@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.join_token import ParsedJoinToken, make_token
+from clussvc.consensus.transport.join_token import ParsedJoinToken, make_token
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.service.main import main

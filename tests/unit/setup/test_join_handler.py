@@ -8,13 +8,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.comms.authority import Authority, new_signing_request
-from clussvc.comms.join_token import secret_sha256
-from clussvc.comms.key_ring import HISTORY_FILES, KeyRing
-from clussvc.global_update.updates import AddJoinToken
+from clussvc.consensus.transport.authority import Authority, new_signing_request
+from clussvc.consensus.transport.join_token import secret_sha256
+from clussvc.consensus.transport.key_ring import HISTORY_FILES, KeyRing
 from clussvc.model.ids import NODE_ID_MAX
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.setup.join_handler import JoinHandler
+from clussvc.state.updates import AddJoinToken
 from tests.cli.fake_access import FakeAccess
 
 HOUR_MS = 3_600_000

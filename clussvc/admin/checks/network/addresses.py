@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from clussvc.model.config import Config
 from clussvc.model.resources.traits import ADDRESS_KIND
-from clussvc.resource_manager.addresses import address_of, parse_address
-from clussvc.resource_manager.hooks.views import ClusterView
+from clussvc.state.hooks.views import ClusterView
+from clussvc.state.resources.addresses import address_of, parse_address
 
 
 def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: int) -> str:

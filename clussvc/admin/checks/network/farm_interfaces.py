@@ -7,11 +7,11 @@ import shlex
 from collections.abc import Iterator
 from ipaddress import ip_network
 
-from clussvc.global_update.instances import possible_nodes
 from clussvc.model.config import Config, Node
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.nlb.farm_state import Farm, farms
+from clussvc.state.farm_state import Farm, farms
+from clussvc.state.instances import possible_nodes
 
 
 def shared_interface_refusal(before: Config, after: Config, notes: list[str]) -> Report | None:

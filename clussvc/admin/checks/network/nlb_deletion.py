@@ -8,7 +8,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.dependency import dependents_first
+from clussvc.state.resources.dependency import dependents_first
 
 
 def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool) -> list[Resource]:

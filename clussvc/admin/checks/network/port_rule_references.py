@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Container
 
 from clussvc.admin.handlers.base import Refused
-from clussvc.global_update.updates import Batch, Rename, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.nlb.balancers import rules_after_rename, rules_following
+from clussvc.state.updates import Batch, Rename, SetResourceProperties, Update
 
 
 def rename_update(config: Config, resource: Resource, name: str) -> Update:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.many import DryRun
-from clussvc.global_update.updates import Batch, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.addresses import parse_address
-from clussvc.resource_manager.known_types import type_of
+from clussvc.state.resources.addresses import parse_address
+from clussvc.state.resources.known_types import type_of
+from clussvc.state.updates import Batch, SetResourceProperties, Update
 
 
 def with_primary_address(access: ClusterAccess, update: SetResourceProperties, notes: list[str]) -> Update:

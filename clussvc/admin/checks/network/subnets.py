@@ -9,11 +9,11 @@ from clussvc.model.config import Config, Node, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.traits import Capability
-from clussvc.resource_manager.addresses import address_of, needs_subnet, subnet_around
-from clussvc.resource_manager.alternatives import dispensable, not_allowed_on
-from clussvc.resource_manager.dependency import is_optional
-from clussvc.resource_manager.hooks.views import ClusterView, ResourceView
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.state.hooks.views import ClusterView, ResourceView
+from clussvc.state.resources.addresses import address_of, needs_subnet, subnet_around
+from clussvc.state.resources.alternatives import dispensable, not_allowed_on
+from clussvc.state.resources.dependency import is_optional
+from clussvc.state.resources.known_types import has_capability
 
 
 def subnet_cautions(before: Config, after: Config) -> Iterator[Caution]:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.global_update.updates import Batch, OfflineResource, OnlineResource, Update
 from clussvc.model.config import Config, Resource
-from clussvc.resource_manager.dependency import blocked_by, graph_of, providers_closure
-from clussvc.resource_manager.paths.implied import implied_dependencies, members_with_implied
+from clussvc.state.paths.implied import implied_dependencies, members_with_implied
+from clussvc.state.resources.dependency import blocked_by, graph_of, providers_closure
+from clussvc.state.updates import Batch, OfflineResource, OnlineResource, Update
 
 
 def with_implied_starts(config: Config, resource: Resource, online: Update) -> Update:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.diagnostics.validate.mount_points import mount_findings
-from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import config_after
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
 from clussvc.model.problems import Level
+from clussvc.state import updates
+from clussvc.state.apply.entry import config_after
 
 NOTES_MAX: Final = 10
 _RELEVANT: Final = (updates.CreateResource, updates.SetResourceProperties, updates.AddDependency, updates.MoveResource)

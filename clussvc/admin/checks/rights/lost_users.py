@@ -11,7 +11,7 @@ from clussvc.model.index import changed_keys
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.accounts import account_of_resource
+from clussvc.state.resources.accounts import account_of_resource
 
 
 def lost_user_refusal(before: Config, after: Config) -> Report | None:

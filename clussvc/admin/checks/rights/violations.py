@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import changed_keys
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.calls import NoAnswer, call_for_each
-from clussvc.resource_manager.hooks.results import Violation
+from clussvc.state.hooks.calls import NoAnswer, call_for_each
+from clussvc.state.hooks.results import Violation
 
 SHOWN_MAX = 3
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.claims import declared_claims
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
@@ -15,8 +16,7 @@ from clussvc.model.resources.claims import ClaimKind, normal_path, parse_claim
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.known_types import is_disk, type_of
+from clussvc.state.resources.known_types import is_disk, type_of
 
 OVERLAPS_TOPIC: Final = "disk-overlaps"
 

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.storage.disks import disk_uses
-from clussvc.global_update.instances import possible_nodes
 from clussvc.groups.config_checks import check_on, checking_node
-from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.resource_type import missing_values
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.known_types import type_of
-from clussvc.resource_manager.unprotected_disks import exposed_resources, may_wait
+from clussvc.state.instances import possible_nodes
+from clussvc.state.nodes.fence_levels import fence_levels
+from clussvc.state.resources.known_types import type_of
+from clussvc.state.resources.unprotected_disks import exposed_resources, may_wait
 
 NAMES_MAX = 10
 

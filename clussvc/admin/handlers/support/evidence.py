@@ -6,12 +6,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.handlers.support.excerpts import PAGE, Excerpt, ExcerptReader, Scope, merged, object_filter
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
-from clussvc.autonomy.observation import describe_running, online_instances, serving_since
-from clussvc.compat.events import is_quorum_loss, without_times
-from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.history import absences, availability, dates, incidents, operations, past
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
@@ -21,13 +19,15 @@ from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH, Outage
 from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.diagnostics.history.timeline import TimelineRow, timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
+from clussvc.groups.autonomy.observation import describe_running, online_instances, serving_since
 from clussvc.model.config import Group, Node
 from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.outages.retention import STATE, Retained
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
+from clussvc.model.sentences.events import is_quorum_loss, without_times
+from clussvc.model.sentences.reasons import was_excluded
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines
-from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import AvailabilityReport, IncidentReport

@@ -8,7 +8,7 @@ from functools import cached_property
 from itertools import takewhile
 from typing import Final
 
-from clussvc.compat.resource_events import CREATED, DELETED, DELETED_FROM, MOVED
+from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.history import absences, availability, incidents
 from clussvc.diagnostics.history.event_index import addresses_by_network, client_networks
 from clussvc.diagnostics.history.losses import find_onsets
@@ -21,8 +21,8 @@ from clussvc.model.config import Group
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.retention import BASELINE, READ_MAX, STATE, TRIMMED, Retained
 from clussvc.model.records import GAP, HistoryEntry
+from clussvc.model.sentences.resource_events import CREATED, DELETED, DELETED_FROM, MOVED
 from clussvc.model.service_log.lines import format_time
-from clussvc.ports import ClusterAccess
 
 PAGE: Final = 500
 OBJECTS_MAX: Final = 20_000

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from clussvc.admin.handlers.base import Handler, Refused
 from clussvc.admin.handlers.package import ask_job, json_object
+from clussvc.admin.packages.discovery import broken, manifests
+from clussvc.admin.packages.scope import require_own
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Plain
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
@@ -13,13 +17,9 @@ from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Failed
-from clussvc.operations.jobs import only_reads
-from clussvc.packages.discovery import broken, manifests
-from clussvc.packages.scope import require_own
-from clussvc.replication.rules.risks import job_risks
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resources.types.manifests import Manifest
+from clussvc.resources.manifests import Manifest
+from clussvc.state.replication.risks import job_risks
+from clussvc.state.resources.known_types import find_type
 
 
 def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str, name: str, arguments: str) -> Plain:

@@ -6,20 +6,20 @@ import secrets
 from collections.abc import Sequence
 from dataclasses import replace
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.network.subnets import dependency_remedies
 from clussvc.admin.checks.probes import NodeWarnings, pacemaker_nodes, probe_resources
 from clussvc.admin.checks.targets import with_answers
 from clussvc.admin.claims import declared_claims
 from clussvc.diagnostics.snapshot import Answers, Probes
-from clussvc.global_update.instances import with_replica_groups
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId
 from clussvc.nlb.config.properties import NlbProperties
-from clussvc.nlb.farm_state import farms
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.calls import call_for_each
+from clussvc.state.farm_state import farms
+from clussvc.state.hooks.calls import call_for_each
+from clussvc.state.instances import with_replica_groups
 
 
 def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId]) -> Probes:

@@ -10,10 +10,10 @@ from clussvc.admin.values import common_changes, private_changes
 from clussvc.admin.views import dto
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.global_update.secret_values import Holder, shown_private
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.properties import common_values, kind_of
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.state.secret_values import Holder, shown_private
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import PropertyRow

@@ -13,12 +13,12 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc.api.support import json_steps
-from clussvc.codec import to_plain
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
 from clussvc.model.settings import RECENT_REQUESTS_MAX
 from clussvc.model.win32 import Win32
+from clussvc.system.codec import to_plain
 
 _SEPARATOR: Final = "§"
 """Separates the client's id from the digest. It is not ASCII, so no client's id contains it."""

@@ -13,17 +13,17 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.support.arguments import LAST_LINES_MAX
-from clussvc.global_update.instances import with_replica_groups
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import INSTANCE_SIGN, Node, Resource
 from clussvc.model.messages import Message, encodable
 from clussvc.model.reports import Report
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC, LogEntry
 from clussvc.model.win32 import Win32
-from clussvc.ports import ClusterAccess
+from clussvc.state.instances import with_replica_groups
+from clussvc.system.syscalls import wall_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import ResourceLogLine, ResourceLogPage

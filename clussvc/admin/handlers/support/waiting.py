@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups.progress import FAILURE_STANDS_MS, Progress, Stage, of_all
-from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import ProgressReport

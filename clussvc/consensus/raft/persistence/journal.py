@@ -29,10 +29,10 @@ import msgspec
 from clussvc.consensus.raft.persistence.entries import Entry, MembershipChange, membership_change
 from clussvc.consensus.raft.persistence.snapshot_file import REJOIN_REMEDY, WRONG_DIRECTORY_REMEDY, Snapshot
 from clussvc.consensus.raft.persistence.storage import FileStorage
-from clussvc.linux.space_reserve import NoSpace
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
-from clussvc.native import crc32c
+from clussvc.system.native import crc32c
+from clussvc.system.space_reserve import NoSpace
 
 RECORD_BYTES_MAX = 8 * 1024 * 1024
 _MARKER = b"\xf5JR\n"

@@ -15,7 +15,7 @@ import msgspec
 from clussvc.consensus.raft.persistence.entries import Entry
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
-from clussvc.native import crc32c
+from clussvc.system.native import crc32c
 
 REJOIN_REMEDY = (
     "Start it with 'cluster node start NAME --resetquorumlog' "

@@ -13,7 +13,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Protocol
 
-from clussvc.linux.space_reserve import NoSpace, is_no_space, with_reserve
+from clussvc.system.space_reserve import NoSpace, is_no_space, with_reserve
 
 
 class AppendFile(Protocol):

@@ -1,1 +1,1 @@
-"""Validation of a node's operating system. The facts are gathered by :mod:`clussvc.linux.host`."""
+"""Validation of a node's operating system. The facts are gathered by :mod:`clussvc.system.host`."""

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from clussvc.resource_manager.hooks.results import HostServer
+from clussvc.state.hooks.results import HostServer
 
 OWN_UNIT: Final = "clussvc.service"
 

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from clussvc.diagnostics.snapshot import Answers
-from clussvc.membership.adaptive.policy import STEPS_MS, lease_floor
-from clussvc.membership.timing_advice import delay_max_ms
 from clussvc.model.config import Config
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.settings import auto_timing, timing_for_lease
+from clussvc.quorum.membership.timing_advice import delay_max_ms
+from clussvc.state.nodes.lease_policy import STEPS_MS, lease_floor
 
 _MECHANISMS: Final = {
     "miimon": ("a port loses its carrier", "lower miimon and downdelay"),

@@ -6,14 +6,14 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from clussvc.diagnostics.validate.host.facts import Needs, Port
-from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.resources.traits import Capability
-from clussvc.resource_manager.hooks.calls import CallHook, call_for_each
-from clussvc.resource_manager.hooks.results import HostServer
-from clussvc.resource_manager.hooks.views import ClusterView, ResourceView
-from clussvc.resource_manager.known_types import has_capability
-from clussvc.resource_manager.probe_ports import CLUSTER_PORTS
+from clussvc.state.hooks.calls import CallHook, call_for_each
+from clussvc.state.hooks.results import HostServer
+from clussvc.state.hooks.views import ClusterView, ResourceView
+from clussvc.state.nodes.fence_levels import fence_levels
+from clussvc.state.resources.known_types import has_capability
+from clussvc.state.resources.probe_ports import CLUSTER_PORTS
 
 
 def node_ports(address: str, port: int, peers: tuple[str, ...]) -> Iterator[Port]:

@@ -5,16 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.capacity import demand
-from clussvc.constraints.dependencies import (
-    all_firm_providers,
-    closure,
-    colocated_dependents,
-    dependents,
-    is_wanted,
-    named,
-)
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import constraint_obstacle, ownership_obstacle, rejection
@@ -23,6 +13,16 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import StartWait
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.capacity import demand
+from clussvc.state.constraints.dependencies import (
+    all_firm_providers,
+    closure,
+    colocated_dependents,
+    dependents,
+    is_wanted,
+    named,
+)
 
 
 def local_providers(config: Config, group: Group) -> list[Group]:

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.constraints.dependencies import named
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import ResourceState
+from clussvc.state.constraints.dependencies import named
 
 PERIOD_MS: Final = 600_000
 STABLE_MS: Final = (0, 0, 0, 10_000, 20_000, 40_000, 60_000)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.capacity import Amounts
-from clussvc.constraints.dependencies import all_firm_providers, firm_providers
 from clussvc.groups.planning.constraints.outlook import Outlook, is_tentative
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.maintenance_mode import maintenance_reason
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.capacity import Amounts
+from clussvc.state.constraints.dependencies import all_firm_providers, firm_providers
 
 
 def cheapest_displacements(outlook: Outlook, group: Group, nodes: Iterable[NodeId]) -> dict[NodeId, list[Group]]:

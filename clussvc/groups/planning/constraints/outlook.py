@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from functools import cached_property
 
-from clussvc.constraints.availability import Availability, availability, describe_need
-from clussvc.constraints.capacity import Usage, demand
-from clussvc.constraints.conditions import unmet_condition
-from clussvc.constraints.dependencies import Precedence, all_firm_providers, instances_or_self, is_wanted, named
-from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, StartWait
+from clussvc.state.checks.eligibility import check_can_own
+from clussvc.state.constraints.availability import Availability, availability, describe_need
+from clussvc.state.constraints.capacity import Usage, demand
+from clussvc.state.constraints.conditions import unmet_condition
+from clussvc.state.constraints.dependencies import Precedence, all_firm_providers, instances_or_self, is_wanted, named
 
 
 class Outlook:

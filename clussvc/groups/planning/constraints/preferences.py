@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.conditions import unmet_condition
-from clussvc.constraints.dependencies import colocated_dependents, is_wanted, named
-from clussvc.global_update.checks.eligibility import check_possible_owner
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.promotion import is_leadership, promotion_obstacle
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
+from clussvc.state.checks.eligibility import check_possible_owner
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.conditions import unmet_condition
+from clussvc.state.constraints.dependencies import colocated_dependents, is_wanted, named
 
 Avoided = dict[NodeId, str]
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.dependencies import colocated_dependents, is_wanted, named
 from clussvc.groups.planning.constraints.colocation import is_held, with_followers
 from clussvc.groups.planning.constraints.outlook import is_tentative
 from clussvc.groups.planning.draft import Draft
@@ -18,7 +16,9 @@ from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.traits import Capability
 from clussvc.model.sites import nodes_preferred_to, same_site
 from clussvc.model.states import MoveCause
-from clussvc.resource_manager.known_types import has_capability
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.dependencies import colocated_dependents, is_wanted, named
+from clussvc.state.resources.known_types import has_capability
 
 BGP_DOWN_MS: Final = 1_500
 BGP_UP_MS: Final = 10_000

@@ -6,12 +6,6 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from clussvc.constraints.availability import Availability, describe_need, may_be_running
-from clussvc.constraints.capacity import Usage, demand
-from clussvc.constraints.conditions import missing_attribute
-from clussvc.constraints.dependencies import all_firm_providers, dependents, instances_or_self, is_wanted, named
-from clussvc.global_update.apply.constraints import is_stoppable, without_resume_partners
-from clussvc.global_update.updates import AllowStart
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.draft import Blocked, Draft
@@ -20,6 +14,12 @@ from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
+from clussvc.state.apply.constraints import is_stoppable, without_resume_partners
+from clussvc.state.constraints.availability import Availability, describe_need, may_be_running
+from clussvc.state.constraints.capacity import Usage, demand
+from clussvc.state.constraints.conditions import missing_attribute
+from clussvc.state.constraints.dependencies import all_firm_providers, dependents, instances_or_self, is_wanted, named
+from clussvc.state.updates import AllowStart
 
 SOFT_WAIT_MS: Final = 300_000
 """How long a group waits for a soft provider that is starting."""

@@ -11,11 +11,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from clussvc.constraints.availability import Availability
-from clussvc.constraints.capacity import Usage, demand, needs_permission
-from clussvc.constraints.conditions import missing_attribute
-from clussvc.constraints.dependencies import all_firm_providers, closure, firm_providers, is_wanted
-from clussvc.global_update.apply.ownership import requested_start_node
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
 from clussvc.groups.planning.constraints.colocation import colocated_set, is_held, joint_obstacle, local_providers
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
@@ -31,7 +26,12 @@ from clussvc.model.messages import extended_reason
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.unprotected_disks import resources_awaiting_fence
+from clussvc.state.apply.ownership import requested_start_node
+from clussvc.state.constraints.availability import Availability
+from clussvc.state.constraints.capacity import Usage, demand, needs_permission
+from clussvc.state.constraints.conditions import missing_attribute
+from clussvc.state.constraints.dependencies import all_firm_providers, closure, firm_providers, is_wanted
+from clussvc.state.resources.unprotected_disks import resources_awaiting_fence
 
 
 @dataclass(frozen=True, slots=True)

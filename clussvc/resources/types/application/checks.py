@@ -20,9 +20,9 @@ from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.resources.failures import is_timeout
 from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK
-from clussvc.resources.sdk.output_tail import with_output
+from clussvc.plugin.sdk.output_tail import with_output
+from clussvc.plugin.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.application.http_options import STATUSES
-from clussvc.resources.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of

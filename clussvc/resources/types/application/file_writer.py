@@ -23,20 +23,20 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from clussvc.linux.files import read_record, replace_file
-from clussvc.linux.guarded import GuardedPath, trees
-from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.config_files import SECRET_FILES, files_in
 from clussvc.model.user_input.program_values import DEFAULT_MODES as DEFAULT_MODES
 from clussvc.model.user_input.program_values import is_in_user_directory
-from clussvc.resources.sdk.paths import node_run_directory
-from clussvc.resources.sdk.secret_files import forget_file, remember_file
+from clussvc.plugin.paths import forget_file, remember_file
+from clussvc.plugin.sdk.paths import node_run_directory
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.application.settings import Values, account_of, in_directory
 from clussvc.resources.types.application.user_directory import in_parent_as
-from clussvc.resources.types.base import Resource
+from clussvc.system.files import read_record, replace_file
+from clussvc.system.guarded import GuardedPath, trees
+from clussvc.system.process.run_as import owner_ids
 
 DIGEST_ATTRIBUTE: Final = "user.clussvc.sha256"
 _RESOURCE_KEY: Final = ""

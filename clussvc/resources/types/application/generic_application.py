@@ -12,12 +12,10 @@ from typing import ClassVar, Final
 
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.programs import ENVIRONMENT, LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk.change_checks import command_line_verdicts
-from clussvc.resources.sdk.foreign_processes import running_command
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.sdk.change_checks import command_line_verdicts
+from clussvc.plugin.sdk.foreign_processes import running_command
+from clussvc.plugin.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.checks import ProgramChecks, check_commands, checked_ports
 from clussvc.resources.types.application.file_writer import write_files
@@ -25,7 +23,9 @@ from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations
 from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
-from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
+from clussvc.state.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.state.resources.value_rules import check_absolute
 
 FAILOVER_GRACE_MS: Final = 10_000
 """Grace period of a stop that follows a failure. A planned stop has StopTimeout, or else the pending timeout."""

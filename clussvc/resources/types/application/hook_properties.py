@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.user_input import program_hooks
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.types.type_info import PropertyInfo
 
 HOOK_PROPERTIES: Final = (
     PropertyInfo(

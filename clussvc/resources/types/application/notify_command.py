@@ -14,9 +14,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import StateChangeReason
 from clussvc.model.user_input.known_settings import command_line_problem
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.types.base import Process, Resource, ResourceType, text_property
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 
 COMMANDS: Final = {
     "OnOnline": "The command for a start. The group does not wait for it. No shell is run.",

@@ -1,6 +1,7 @@
 """A node's records of its preparations, and the wait for them before a program starts.
 
-The service runs preparations (:mod:`clussvc.deployment.node.preparer`). A monitor requests one by creating a file.
+The service runs preparations (:mod:`clussvc.rollouts.deployment.node.preparer`). A monitor requests one by creating a
+file.
 """
 
 from __future__ import annotations
@@ -12,10 +13,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import read_or_empty, replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.program_hooks import IMAGE, PREPARATION_KIND, TIMEOUT_S_MAX
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.system.files import read_or_empty, replace_file
 
 RELEASES_KEPT: Final = 40
 

@@ -11,17 +11,17 @@ import shutil
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.program_values import USER_DIRECTORY, is_in_user_directory
+from clussvc.plugin.types.base import Finished, Process, Resource
+from clussvc.plugin.types.needs import forbidden, is_examined, missing
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.application.settings import Values, in_directory, text_of
 from clussvc.resources.types.application.user_directory import unwritable_directory
-from clussvc.resources.types.base import Finished, Process, Resource
-from clussvc.resources.types.needs import forbidden, is_examined, missing
+from clussvc.system.process.run_as import owner_ids
 
 DEFAULT_ENVIRONMENT: Final = {"PYTHONUNBUFFERED": "1"}
 """Python buffers output that does not go to a terminal, so ``print`` would not reach the resource's log."""

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar, Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.programs.task_runs import (
@@ -27,19 +26,20 @@ from clussvc.model.states import StateChangeReason
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES
 from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
-from clussvc.resource_manager.hooks.results import ResourceProblem, Verdict
-from clussvc.resource_manager.hooks.views import Change, ResourceView
-from clussvc.resources.sdk.change_checks import command_line_verdicts
-from clussvc.resources.sdk.cron import CronSchedule
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.sdk.change_checks import command_line_verdicts
+from clussvc.plugin.sdk.cron import CronSchedule
+from clussvc.plugin.types.base import Resource, ResourceType, values_of
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.generic_application import GenericApplication
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations, is_prepared
 from clussvc.resources.types.application.user_directory import USER_DIRECTORY_PROPERTY
-from clussvc.resources.types.base import Resource, ResourceType, values_of
-from clussvc.resources.types.needs import missing
 from clussvc.resources.types.task.runner import STOP_GRACE_MS, STORE_TIMEOUT_MS, Runner
+from clussvc.state.hooks.results import ResourceProblem, Verdict
+from clussvc.state.hooks.views import Change, ResourceView
+from clussvc.system.syscalls import monotonic_ms
 
 CHOICES: Final = ("run", "skip")
 STOP_POLL_MS: Final = 500

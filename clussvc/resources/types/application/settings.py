@@ -8,8 +8,6 @@ import signal
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in, parse_item
@@ -24,13 +22,15 @@ from clussvc.model.user_input.programs import (
     RELOAD_SIGNAL,
     SECRET_ENVIRONMENT,
 )
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.base import Resource, values_of
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.application import checks
 from clussvc.resources.types.application.http_options import STATUSES, check_http_options
 from clussvc.resources.types.application.interpreters import script_of
-from clussvc.resources.types.base import Resource, values_of
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process import limits
 
 Values = Mapping[str, PropertyValue]
 

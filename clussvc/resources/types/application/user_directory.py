@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from pathlib import PurePath
 from typing import Final
 
-from clussvc.linux.guarded.walk import UnsafePathError, walking
 from clussvc.model.user_input.program_values import USER_DIRECTORY
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.types.type_info import PropertyInfo
+from clussvc.system.guarded.walk import UnsafePathError, walking
 
 USER_DIRECTORY_PROPERTY: Final = PropertyInfo(
     name=USER_DIRECTORY, kind="S", doc="Configuration files below it are written only where User could.", level=4

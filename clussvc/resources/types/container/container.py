@@ -23,35 +23,35 @@ from pathlib import Path, PurePath
 from resource import getrlimit
 from typing import Any, ClassVar, Final
 
-from clussvc import masking
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.run_as import LIMITS
-from clussvc.linux.storage.mounts import mounts
-from clussvc.linux.storage.unmounting import unmount
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.user_input.program_hooks import PREPARATION_KIND
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL, SECRET_ENVIRONMENT
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.sdk.paths import private_run_directory
-from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.sdk.paths import private_run_directory
+from clussvc.plugin.sdk.server import ServerType, Values, check_single_line, items
+from clussvc.plugin.types.base import Finished, Resource
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks
 from clussvc.resources.types.application.hook_properties import HOOK_PROPERTIES
 from clussvc.resources.types.application.preparation import await_preparations, forget_pulls
-from clussvc.resources.types.base import Finished, Resource
-from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.container import files as container_files
 from clussvc.resources.types.container import options as container_options
 from clussvc.resources.types.container import selinux
 from clussvc.resources.types.container import volumes as container_volumes
 from clussvc.resources.types.container.volumes import Volume
-from clussvc.resources.types.needs import missing
+from clussvc.state.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.system import masking
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.run_as import LIMITS
+from clussvc.system.storage.mounts import mounts
+from clussvc.system.storage.unmounting import unmount
 
 PODMAN: Final = ("podman", "--cgroup-manager=cgroupfs", "--log-level=error")
 FORCED_OPTIONS: Final = (

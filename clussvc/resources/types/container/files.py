@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.config_files import files_in
 from clussvc.resources.types.application.file_writer import DEFAULT_MODES
 from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.container import selinux
 from clussvc.resources.types.container.volumes import Volume
+from clussvc.system.guarded import GuardedPath
 
 
 def problems_in(values: Values) -> Iterator[str]:

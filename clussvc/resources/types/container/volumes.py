@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.paths import on_disk
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.paths import on_disk
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.container import selinux
+from clussvc.system.guarded import GuardedPath, UnsafePathError
 
 IMAGE_VOLUMES: Final = ".clussvc-volumes"
 """The directory on the disk for volumes that the property Volumes does not cover."""

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.resources.traits import DISK_KIND
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import ResourceView
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import ResourceView
 
 _DEVICE_DIRECTORIES: Final = frozenset({"block", "cciss", "disk", "etherd", "loop", "mapper", "md", "mpath", "shm"})
 """Directories in /dev that are not volume groups."""

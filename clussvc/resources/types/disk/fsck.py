@@ -12,11 +12,11 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from clussvc.linux.storage.file_systems import FileSystem, FsckResult, fsck_result, io_statistics
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
-from clussvc.resources.sdk.data_changes import report_data_change
-from clussvc.resources.types.base import Finished, Resource, text_property
+from clussvc.plugin.sdk.data_changes import report_data_change
+from clussvc.plugin.types.base import Finished, Resource, text_property
+from clussvc.system.storage.file_systems import FileSystem, FsckResult, fsck_result, io_statistics
 
 LONG_TIMEOUT_MS: Final = 24 * 3600_000
 """Timeout for fsck and mount. A full check of a large disk takes hours, and a mount after a crash can take minutes."""
@@ -25,7 +25,7 @@ STORE_TIMEOUT_MS: Final = 10_000
 DIAGNOSE_TIMEOUT_MS: Final = 20_000
 """Timeout for the read-only check that follows a failed mount."""
 CHECK_MODES: Final = {0: "quick", 1: "thorough", 2: "thorough", 4: "", 5: "read_only_check"}
-"""The command of :class:`clussvc.linux.storage.file_systems.FileSystemTools` for each value of DiskRunChkDsk."""
+"""The command of :class:`clussvc.system.storage.file_systems.FileSystemTools` for each value of DiskRunChkDsk."""
 DAMAGE_SIGNS: Final = ("needs cleaning", "bad superblock", "nput/output error")
 """Phrases in the output of mount(8) that indicate damage."""
 

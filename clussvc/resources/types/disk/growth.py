@@ -6,11 +6,11 @@ import struct
 from collections.abc import Mapping
 from typing import Any, Final
 
-from clussvc.linux.storage.file_systems import KINDS, UNKNOWN_KIND
-from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.data_changes import report_data_change
-from clussvc.resources.types.base import Process, Resource
+from clussvc.plugin.sdk.data_changes import report_data_change
+from clussvc.plugin.types.base import Process, Resource
+from clussvc.system.storage.file_systems import KINDS, UNKNOWN_KIND
+from clussvc.system.storage.mounts import mount_at
 
 GROWTH_WARNING: Final = "disk-growth"
 SLACK_BYTES: Final = 4 << 20

@@ -22,10 +22,16 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.process.procfs import describe_process
-from clussvc.linux.storage import holders, loop_devices, reserved_disks, volumes
-from clussvc.linux.storage.file_systems import (
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.suggestions import command
+from clussvc.plugin.types.base import Resource, text_property
+from clussvc.resources.types.disk import multipath_disks
+from clussvc.resources.types.disk.suspension import remove_barrier
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.process.procfs import describe_process
+from clussvc.system.storage import holders, loop_devices, reserved_disks, volumes
+from clussvc.system.storage.file_systems import (
     ENCRYPTED,
     FileSystem,
     Run,
@@ -36,17 +42,11 @@ from clussvc.linux.storage.file_systems import (
     rescan_size,
     size_of,
 )
-from clussvc.linux.storage.lock_protection import lock_protects
-from clussvc.linux.storage.mounts import mounts
-from clussvc.linux.storage.multipath import maps
-from clussvc.linux.storage.multipath.queueing import without_queueing
-from clussvc.linux.storage.unmounting import MountedDisk, release
-from clussvc.model.errors import ClusterError
-from clussvc.model.resources.probes import Activity, Evidence
-from clussvc.model.suggestions import command
-from clussvc.resources.types.base import Resource, text_property
-from clussvc.resources.types.disk import multipath_disks
-from clussvc.resources.types.disk.suspension import remove_barrier
+from clussvc.system.storage.lock_protection import lock_protects
+from clussvc.system.storage.mounts import mounts
+from clussvc.system.storage.multipath import maps
+from clussvc.system.storage.multipath.queueing import without_queueing
+from clussvc.system.storage.unmounting import MountedDisk, release
 
 LOCK_TIMEOUT_MS: Final = 100_000
 """Timeout for another node's lock. NFS keeps the lock of a dead node for up to 90 s."""

@@ -8,12 +8,12 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.storage.mounts import mount_at, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.mirror.values import DISK_TYPES
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.storage.mounts import mount_at, mount_over
 
 DISK: Final = "Physical Disk"
 

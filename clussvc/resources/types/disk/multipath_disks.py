@@ -14,14 +14,14 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.linux.storage.multipath import maps, registration
-from clussvc.linux.storage.multipath.gate import PathGate, path_problem, remove_gate
-from clussvc.linux.storage.multipath.keeper import PathKeeper
-from clussvc.linux.storage.multipath.maps import MultipathMap
-from clussvc.linux.storage.multipath.paths import paths_of, read_registrants
-from clussvc.linux.storage.multipath.queueing import QueueGuard
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.system.storage.multipath import maps, registration
+from clussvc.system.storage.multipath.gate import PathGate, path_problem, remove_gate
+from clussvc.system.storage.multipath.keeper import PathKeeper
+from clussvc.system.storage.multipath.maps import MultipathMap
+from clussvc.system.storage.multipath.paths import paths_of, read_registrants
+from clussvc.system.storage.multipath.queueing import QueueGuard
 
 PATHS_WARNING: Final = "disk-paths"
 RELEASE_STEP_S: Final = 1.0

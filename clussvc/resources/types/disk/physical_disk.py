@@ -5,7 +5,7 @@ using it.
 
 Online finds the disk, acquires it exclusively, identifies and checks its file system, and mounts it. Offline kills the
 remaining users and unmounts it. The resource counts as offline only when the kernel confirms that the device is free;
-see :mod:`clussvc.linux.storage.unmounting`. :mod:`.suspension` describes how a mounted disk is suspended.
+see :mod:`clussvc.system.storage.unmounting`. :mod:`.suspension` describes how a mounted disk is suspended.
 """
 
 from __future__ import annotations
@@ -17,25 +17,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import package_hint
-from clussvc.linux.storage import file_systems, mounts, unmounting, volumes
-from clussvc.linux.storage.file_systems import FileSystem
-from clussvc.linux.storage.multipath import maps
-from clussvc.linux.storage.multipath.queueing import without_queueing
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
-from clussvc.resources.sdk.space import SpaceWatch
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, text_property
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.sdk.space import SpaceWatch
+from clussvc.plugin.types.base import Resource, ResourceType, text_property
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.disk import layers, mount_point, properties, suspension
 from clussvc.resources.types.disk.conflicts import mount_point_conflicts, volume_group_conflicts
 from clussvc.resources.types.disk.fsck import (
@@ -47,7 +39,15 @@ from clussvc.resources.types.disk.fsck import (
 )
 from clussvc.resources.types.disk.growth import FileSystemGrowth
 from clussvc.resources.types.disk.multipath_disks import MultipathDisks
-from clussvc.resources.types.needs import missing
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change
+from clussvc.system.files import sync_directory
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import package_hint
+from clussvc.system.storage import file_systems, mounts, unmounting, volumes
+from clussvc.system.storage.file_systems import FileSystem
+from clussvc.system.storage.multipath import maps
+from clussvc.system.storage.multipath.queueing import without_queueing
 
 GRACE_S: Final = 1.0
 """Grace period for the remaining users of the disk in a clean stop."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.storage import mount_options, volumes
-from clussvc.linux.storage.file_systems import ENCRYPTED, KINDS, FileSystem, recognise
-from clussvc.linux.storage.multipath.maps import single_path_problem
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.config_check import Trial
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.storage import mount_options, volumes
+from clussvc.system.storage.file_systems import ENCRYPTED, KINDS, FileSystem, recognise
+from clussvc.system.storage.multipath.maps import single_path_problem
 
 
 def problems(values: Mapping[str, PropertyValue], trial: Trial) -> Iterator[str]:

@@ -20,13 +20,13 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.storage import device_mapper, freezing, holders, loop_devices, mounts, reserved_disks, volumes
-from clussvc.linux.storage.file_systems import is_free, read_directly
-from clussvc.linux.storage.write_barriers import LOOP, MAPPER, PARTITION, WriteBarrier, block_bytes, sysfs_directory
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import STILL_RUNNING
+from clussvc.plugin.types.base import STILL_RUNNING
 from clussvc.resources.types.disk import multipath_disks
+from clussvc.system.storage import device_mapper, freezing, holders, loop_devices, mounts, reserved_disks, volumes
+from clussvc.system.storage.file_systems import is_free, read_directly
+from clussvc.system.storage.write_barriers import LOOP, MAPPER, PARTITION, WriteBarrier, block_bytes, sysfs_directory
 
 KINDS: Final = ("ext4", "xfs")
 """The file systems that can be shut down without flushing."""

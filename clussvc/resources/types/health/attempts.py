@@ -10,8 +10,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import FAILED_ATTEMPT
-from clussvc.resources.sdk.sockets.check_socket import ANSWER_WITHIN_S, CheckSocket
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.sockets.check_socket import ANSWER_WITHIN_S, CheckSocket
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.health.check import Check
 
 RESUME_POLL_S: Final = 0.05

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.network.bgp.control import session_problem
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 
 Values = Mapping[str, PropertyValue]
 

@@ -1,7 +1,7 @@
 """Health Check resource type: online while a periodic check passes. It starts and stops nothing.
 
 The attempts run in a thread of the resource, so their interval and timeout do not depend on the monitor's polls.
-:mod:`clussvc.resource_manager.check_policy` decides what follows a failure. The type defines no ``service_runs``,
+:mod:`clussvc.groups.resources.check_policy` decides what follows a failure. The type defines no ``service_runs``,
 because the checked daemon is meant to run on other nodes too.
 """
 
@@ -13,22 +13,22 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from clussvc.groups.resources.check_policy import INTERVAL_MS
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.check_policy import INTERVAL_MS
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk.server import current_values
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
-from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.plugin.sdk.server import current_values
+from clussvc.plugin.types.base import Resource, ResourceType
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.bgp import BgpCheck
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import CHECK_HEADERS, headers_of
 from clussvc.resources.types.health.local import CommandCheck, LinkCheck, ProcessCheck, UnitCheck
 from clussvc.resources.types.health.remote import HttpCheck, PingCheck, TcpCheck, is_host, parse_statuses
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change
+from clussvc.state.resources.value_rules import check_absolute
 
 KINDS: Final[Mapping[str, type[Check]]] = {
     "command": CommandCheck,

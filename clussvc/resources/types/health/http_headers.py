@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.types.type_info import PropertyInfo
 
 CHECK_HEADERS: Final = PropertyInfo(
     name="CheckHeaders",

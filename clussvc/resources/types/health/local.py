@@ -13,16 +13,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.process.procfs import other_processes
-from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.known_settings import command_line_problem
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.health.check import Check, Values
-from clussvc.resources.types.needs import missing
 from clussvc.resources.types.service.systemctl import SYSTEMD_DIRECTORY, Systemctl, unit_name
+from clussvc.system import masking
+from clussvc.system.net import rtnetlink
+from clussvc.system.process.procfs import other_processes
+from clussvc.system.syscalls import pidfd_open
 
 OUTPUT_CHARS_MAX: Final = 120
 PROCESS_NAME_BYTES: Final = 15

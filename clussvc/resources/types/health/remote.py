@@ -12,13 +12,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.failures import NO_RESPONSE
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.http_headers import headers_of, server_name
-from clussvc.resources.types.needs import missing
+from clussvc.system.guarded import GuardedPath
 
 if TYPE_CHECKING:
     import ssl
@@ -171,7 +171,7 @@ class PingCheck(Check):
             raise ValueError(f"give 1 to {PING_TARGETS_MAX} IP addresses, separated by commas")
 
     def attempt(self, resource: Resource) -> str:
-        from clussvc.linux.net.ping import any_replies
+        from clussvc.system.net.ping import any_replies
 
         replied = any_replies(self._addresses, self.timeout_ms / 1000)
         if replied is None:

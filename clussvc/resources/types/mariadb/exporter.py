@@ -7,8 +7,8 @@ from typing import Final
 
 from prometheus_client.core import Metric
 
+from clussvc.admin.metrics.builder import FamilyBuilder
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.metrics.builder import FamilyBuilder
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE
 
 _FIGURES: Final = (

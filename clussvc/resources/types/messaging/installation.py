@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.host.distribution import Distribution
+from clussvc.system.host.distribution import Distribution
 
 _RABBITMQ_DIRECTORIES: Final = ("usr/lib/rabbitmq/bin", "usr/lib64/rabbitmq/bin", "usr/lib64/rabbitmq/lib/*/sbin")
 """The last pattern is SUSE's layout, whose path contains the version."""

@@ -17,29 +17,29 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort
-from clussvc.resource_manager.hooks.views import NodeView, ResourceView
-from clussvc.resources.sdk.paths import (
+from clussvc.plugin.sdk.paths import (
     addresses,
     data_directory,
     link_from_disk,
     remove_runtime_directory,
     runtime_directory,
 )
-from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
-from clussvc.resources.sdk.server_checks import missing_directory, rejection
-from clussvc.resources.sdk.tcp_check import first_reply
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Finished
-from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.sdk.server import ServerType, Values, check_single_line, items
+from clussvc.plugin.sdk.server_checks import missing_directory, rejection
+from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.types.base import Finished
+from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.messaging import upgrades
 from clussvc.resources.types.messaging.installation import rabbitmq_directory
+from clussvc.state.hooks.results import HostNeeds, HostServer, OpenPort
+from clussvc.state.hooks.views import NodeView, ResourceView
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import detect
 
 USER: Final = "rabbitmq"
 GREETING: Final = b"AMQP\0\0\x09\x01"

@@ -11,14 +11,14 @@ from typing import ClassVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
-from clussvc.resources.sdk.change_checks import command_line_verdicts
-from clussvc.resources.sdk.data_changes import report_data_change
-from clussvc.resources.sdk.paths import private_run_directory
-from clussvc.resources.sdk.server import ServerType, Values
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.change_checks import command_line_verdicts
+from clussvc.plugin.sdk.data_changes import report_data_change
+from clussvc.plugin.sdk.paths import private_run_directory
+from clussvc.plugin.sdk.server import ServerType, Values
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change
 
 
 class MessageTrigger(ServerType):

@@ -21,7 +21,7 @@ from typing import Any
 
 import pika
 
-from clussvc.linux.guarded import GuardedPath
+from clussvc.system.guarded import GuardedPath
 
 LOGIN_RETRY_S = 5.0
 

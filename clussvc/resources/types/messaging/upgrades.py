@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
+from clussvc.system.guarded import GuardedPath
 
 LAST_SERIES_OF_3: Final = (3, 13)
 ENABLE: Final = "run 'rabbitmqctl enable_feature_flag all' with the script in Folder"

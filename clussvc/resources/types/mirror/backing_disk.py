@@ -12,16 +12,16 @@ import stat
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.storage import drbd
-from clussvc.linux.storage.drbd import read_superblock
-from clussvc.linux.storage.file_systems import is_write_protected, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.probes import Activity
-from clussvc.replication.rules.mirror import Trust
 from clussvc.resources.types.disk.layers import find_use
+from clussvc.resources.types.mirror.rules import Trust
 from clussvc.resources.types.mirror.values import DISK_BYTES_MIN, format_size, usable_bytes
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.storage import drbd
+from clussvc.system.storage.drbd import read_superblock
+from clussvc.system.storage.file_systems import is_write_protected, size_of
 
 BLANK_BYTES: Final = 1 << 20
 """A disk is blank if it has no known signature and begins with this many zeros."""

@@ -6,12 +6,12 @@ import ipaddress
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from clussvc.linux.net.rtnetlink import own_addresses
-from clussvc.linux.storage import drbd
-from clussvc.linux.storage.file_systems import size_of
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.mirror.backing_disk import file_system_uuid, problem_with
-from clussvc.resources.types.needs import missing
+from clussvc.system.net.rtnetlink import own_addresses
+from clussvc.system.storage import drbd
+from clussvc.system.storage.file_systems import size_of
 
 
 def answer(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:

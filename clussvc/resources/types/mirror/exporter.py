@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
+from clussvc.admin.metrics.builder import FamilyBuilder
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.metrics.builder import FamilyBuilder
 from clussvc.resources.types.mirror.overview import mirrors
 
 

@@ -17,14 +17,14 @@ from collections.abc import Callable
 from concurrent.futures import wait
 from typing import Final
 
-from clussvc.linux.storage import holders, mounts
-from clussvc.linux.storage.drbd import Device
-from clussvc.linux.storage.unmounting import SHUTDOWN, WITHOUT_LOG, control_file_system
-from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
-from clussvc.replication.rules.mirror import Disk
-from clussvc.resources.types.base import STILL_RUNNING
+from clussvc.plugin.types.base import STILL_RUNNING
+from clussvc.resources.types.mirror.rules import Disk
 from clussvc.resources.types.mirror.status import read_state
+from clussvc.system.storage import holders, mounts
+from clussvc.system.storage.drbd import Device
+from clussvc.system.storage.unmounting import SHUTDOWN, WITHOUT_LOG, control_file_system
+from clussvc.system.threads import in_thread
 
 POLL_S: Final = 0.01
 RETRY_S: Final = 0.5

@@ -1,5 +1,5 @@
 """One node's end of a mirror: the DRBD device, and the thread that performs the steps of
-:mod:`clussvc.replication.rules.mirror`.
+:mod:`clussvc.resources.types.mirror.rules`.
 
 The Mirror Replica starts it. On the node that owns the group, the Mirrored Disk in the same monitor sets ``owner``,
 whose steps then replace those of a standby. The device is removed when both resources have stopped.
@@ -16,11 +16,11 @@ import time
 from dataclasses import replace
 from typing import Final, Protocol
 
-from clussvc.linux.storage.drbd import Device, Metadata
-from clussvc.linux.storage.file_systems import rescan_size, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
-from clussvc.replication.rules.mirror import (
+from clussvc.plugin.types.base import Resource
+from clussvc.resources.types.mirror import backing_disk
+from clussvc.resources.types.mirror.rules import (
     DrbdState,
     Link,
     Step,
@@ -29,11 +29,11 @@ from clussvc.replication.rules.mirror import (
     disk_problem,
     standby_step,
 )
-from clussvc.resources.types.base import Resource
-from clussvc.resources.types.mirror import backing_disk
 from clussvc.resources.types.mirror.settings import Settings
 from clussvc.resources.types.mirror.status import read_state
 from clussvc.resources.types.mirror.values import usable_bytes
+from clussvc.system.storage.drbd import Device, Metadata
+from clussvc.system.storage.file_systems import rescan_size, size_of
 
 TICK_S: Final = 0.05
 """How soon the thread notices news from the cluster. DRBD's events wake it at once."""

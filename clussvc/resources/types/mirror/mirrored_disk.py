@@ -1,7 +1,7 @@
 """Mirrored Disk resource type: a file system on a DRBD device, mounted on the node that owns the group.
 
 It is a Physical Disk whose device comes from the Mirror Replica on the same node. Online promotes that device under the
-rules of :mod:`clussvc.replication.rules.mirror`, creates the file system if the mirror is new, and mounts it.
+rules of :mod:`clussvc.resources.types.mirror.rules`, creates the file system if the mirror is new, and mounts it.
 """
 
 from __future__ import annotations
@@ -14,17 +14,16 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.storage import drbd
-from clussvc.linux.storage.file_systems import KINDS, FileSystem, recognise, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import LocalCopy, Resource, text_property
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.base import LocalCopy, Resource, text_property
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.disk import layers, mount_point, properties
 from clussvc.resources.types.disk.fsck import run_with_progress
 from clussvc.resources.types.disk.physical_disk import RUNDOWN_SYNC_S, SYNC_S, PhysicalDisk
@@ -32,7 +31,8 @@ from clussvc.resources.types.mirror import backing_disk, held_writes
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror, demote
 from clussvc.resources.types.mirror.owner import MirrorOwner
 from clussvc.resources.types.mirror.values import MIRRORED_DISK
-from clussvc.resources.types.needs import missing
+from clussvc.system.storage import drbd
+from clussvc.system.storage.file_systems import KINDS, FileSystem, recognise, size_of
 
 REPLICA_TIMEOUT_MS: Final = 60_000
 DEMOTE_S: Final = 2.0

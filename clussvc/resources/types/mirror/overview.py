@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from clussvc.compat.replica_status import is_mirror_in_sync
-from clussvc.global_update.instances import replicas_of
 from clussvc.groups.mirrors import mirror_size
 from clussvc.model.config import Config, Resource
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.sentences.replica_status import is_mirror_in_sync
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.mirror.requests import Mirror, MirrorNode
 from clussvc.resources.types.mirror.values import MIRRORED_DISK, Verification, by_node
+from clussvc.state.instances import replicas_of
+from clussvc.state.resources.known_types import find_type
 
 
 def mirrors(config: Config) -> list[Mirror]:

@@ -6,11 +6,13 @@ import shlex
 import time
 from typing import Final
 
-from clussvc.compat.replica_status import IN_SYNC
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import PROGRESS_MARK, ReplicaStatus
+from clussvc.model.sentences.replica_status import IN_SYNC
 from clussvc.model.suggestions import command
-from clussvc.replication.rules.mirror import (
+from clussvc.plugin.types.base import Copies, Resource, text_property
+from clussvc.resources.types.mirror.local_mirror import LocalMirror
+from clussvc.resources.types.mirror.rules import (
     BOTH_BLANK,
     Disk,
     DrbdState,
@@ -22,8 +24,6 @@ from clussvc.replication.rules.mirror import (
     owner_step,
     promotion,
 )
-from clussvc.resources.types.base import Copies, Resource, text_property
-from clussvc.resources.types.mirror.local_mirror import LocalMirror
 from clussvc.resources.types.mirror.status import read_state
 from clussvc.resources.types.mirror.values import Verification, format_size
 

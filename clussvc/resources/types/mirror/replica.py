@@ -11,18 +11,18 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.storage import drbd
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, values_of
+from clussvc.plugin.types.base import Resource, ResourceType, values_of
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.mirror import settings
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror
 from clussvc.resources.types.mirror.settings import Settings
 from clussvc.resources.types.mirror.status import read_state
 from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA
+from clussvc.system.storage import drbd
 
 OFFLINE_S: Final = 30.0
 TERMINATE_S: Final = 1.0

@@ -8,10 +8,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from clussvc.linux.storage.drbd import Device
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.mirror.values import by_node
+from clussvc.system.storage.drbd import Device
 
 DISK_PATH: Final = re.compile(r"/dev/[\w/.:+=@#-]+", re.ASCII)
 """Values go into DRBD's configuration file and from there into commands, so they are limited to plain characters."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.linux.storage.drbd import Device
-from clussvc.replication.rules.mirror import Disk, DrbdState, Link
+from clussvc.resources.types.mirror.rules import Disk, DrbdState, Link
+from clussvc.system.storage.drbd import Device
 
 _DISKS: Final = {
     "UpToDate": Disk.UP_TO_DATE,  # codespell:ignore

@@ -12,11 +12,11 @@ unless the node is thereby cut off from all others and is about to suspend the g
 Network managers remove addresses that they did not configure. The resource then adds its address again and stays
 online, provided that the node still holds its lease and no other host has taken the address.
 
-If no process is left to remove the address, it expires by itself (:mod:`clussvc.linux.net.expiring_address`). A node
+If no process is left to remove the address, it expires by itself (:mod:`clussvc.system.net.expiring_address`). A node
 that takes over repeats the duplicate check until the address is gone.
 
 A suspended address is removed from its interface, so it stays silent whatever happens to the monitor. Its sockets
-survive that, and :mod:`clussvc.linux.net.blackhole` keeps the kernel from disturbing their clients. A resume adds and
+survive that, and :mod:`clussvc.system.net.blackhole` keeps the kernel from disturbing their clients. A resume adds and
 announces it without a duplicate check, because the replicated log proves that no other node has had it.
 
 The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
@@ -43,29 +43,29 @@ from collections import deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
-from clussvc.linux.net import blackhole, rtnetlink, tcp_sockets
-from clussvc.linux.net.conflicts import LEFTOVER_S
-from clussvc.linux.net.expiring_address import ExpiringAddress, check_peers_stay_reachable, find_interface
-from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
-from clussvc.linux.net.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
 from clussvc.model.resources.traits import Capability
-from clussvc.resource_manager.addresses import address_of
-from clussvc.resource_manager.cloud.settings import CLOUD_PROPERTIES, cloud_settings
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property, values_of
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.base import STILL_RUNNING, Resource, ResourceType, text_property, values_of
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.network.address_checks import address_verdicts
 from clussvc.resources.types.network.cloud.keeper import AddressKeeper
 from clussvc.resources.types.network.cloud.providers import change_problems
+from clussvc.resources.types.network.cloud.settings import CLOUD_PROPERTIES, cloud_settings
 from clussvc.resources.types.network.duplicate_check import CheckDuration
 from clussvc.resources.types.network.interface_check import missing_interface
 from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, ProbePort, port_in
+from clussvc.state.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.state.resources.addresses import address_of
+from clussvc.system.net import blackhole, rtnetlink, tcp_sockets
+from clussvc.system.net.conflicts import LEFTOVER_S
+from clussvc.system.net.expiring_address import ExpiringAddress, check_peers_stay_reachable, find_interface
+from clussvc.system.net.interface_choice import InterfaceChoice, choose_interface
+from clussvc.system.net.rtnetlink import Address, Link
 
 DUPLICATE_PAUSE_S: Final = 0.1
 ISOLATED_S: Final = 15.0
@@ -144,7 +144,7 @@ class AddressType(ResourceType):
     probes_in_service: ClassVar[bool] = True
 
     address_flags = 0
-    """Flags with which the kernel adds the address; see :mod:`clussvc.linux.net.rtnetlink`."""
+    """Flags with which the kernel adds the address; see :mod:`clussvc.system.net.rtnetlink`."""
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)

@@ -10,7 +10,9 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network, ip_network
 
 from clussvc.model.messages import Message
-from clussvc.resource_manager.addresses import (
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change, ResourceView
+from clussvc.state.resources.addresses import (
     Address,
     address_of,
     configured_prefix,
@@ -19,8 +21,6 @@ from clussvc.resource_manager.addresses import (
     parse_address,
     subnet_around,
 )
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change, ResourceView
 
 
 def address_verdicts(change: Change) -> Iterator[Verdict]:

@@ -16,19 +16,19 @@ from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
-from clussvc.resource_manager.addresses import parse_address
-from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.sdk import apparmor
-from clussvc.resources.sdk.paths import data_directory, on_disk, require_root_only, runtime_directory
-from clussvc.resources.sdk.server import ServerType, Values, items
-from clussvc.resources.sdk.server_checks import rejection, root_only_directory
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.sdk import apparmor
+from clussvc.plugin.sdk.paths import data_directory, on_disk, require_root_only, runtime_directory
+from clussvc.plugin.sdk.server import ServerType, Values, items
+from clussvc.plugin.sdk.server_checks import rejection, root_only_directory
+from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.state.hooks.results import HostNeeds, HostServer, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.state.resources.addresses import parse_address
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.net import rtnetlink
 
 QUERY_TIMEOUT_S: Final = 10.0
 REPLY_BYTES_MAX: Final = 65_536

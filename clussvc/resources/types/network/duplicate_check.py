@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.linux.net.conflicts import CHECK_S
 from clussvc.model.settings import LAN
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.system.net.conflicts import CHECK_S
 
 TAKEOVER_CHECK_S: Final = 0.003
 BUDGET_SHARE: Final = 0.04

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.config_check import Trial
 
 
 def missing_interface(trial: Trial, properties: Collection[str], find: Callable[[], object]) -> list[str]:

@@ -14,16 +14,9 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar
 
-from clussvc.linux.net import arp
-from clussvc.linux.net.expiring_address import find_interface
-from clussvc.linux.net.interface_choice import InterfaceChoice
-from clussvc.linux.net.ipv4_claim import Ipv4Claim
-from clussvc.linux.net.rtnetlink import Link
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.cloud.settings import check_cloud_settings
-from clussvc.resource_manager.value_rules import check_ip_address, prefix_length
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, text_property
+from clussvc.plugin.types.base import Resource, text_property
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.network.address_base import (
     CAPABILITIES,
     CLAIMS,
@@ -32,7 +25,14 @@ from clussvc.resources.types.network.address_base import (
     Announcer,
 )
 from clussvc.resources.types.network.cloud.providers import provider_problems
+from clussvc.resources.types.network.cloud.settings import check_cloud_settings
 from clussvc.resources.types.network.probe_port import port_problems
+from clussvc.state.resources.value_rules import check_ip_address, prefix_length
+from clussvc.system.net import arp
+from clussvc.system.net.expiring_address import find_interface
+from clussvc.system.net.interface_choice import InterfaceChoice
+from clussvc.system.net.ipv4_claim import Ipv4Claim
+from clussvc.system.net.rtnetlink import Link
 
 
 class IPAddress(AddressType):

@@ -2,7 +2,7 @@
 
 The logic shared with IPv4 is in :mod:`.address_base`.
 
-The address is added without the kernel's duplicate address detection (DAD); see :mod:`clussvc.linux.net.ndp`. The node
+The address is added without the kernel's duplicate address detection (DAD); see :mod:`clussvc.system.net.ndp`. The node
 does not use it as the source of its own connections as long as it has another.
 """
 
@@ -13,15 +13,9 @@ import socket
 from collections.abc import Collection, Mapping, Sequence
 from typing import ClassVar
 
-from clussvc.linux.net import ndp
-from clussvc.linux.net.expiring_address import find_interface
-from clussvc.linux.net.interface_choice import InterfaceChoice
-from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, Link
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.cloud.settings import check_cloud_settings
-from clussvc.resource_manager.value_rules import check_ipv6_address
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import text_property
+from clussvc.plugin.types.base import text_property
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.network.address_base import (
     CAPABILITIES,
     CLAIMS,
@@ -30,7 +24,13 @@ from clussvc.resources.types.network.address_base import (
     Announcer,
 )
 from clussvc.resources.types.network.cloud.providers import provider_problems
+from clussvc.resources.types.network.cloud.settings import check_cloud_settings
 from clussvc.resources.types.network.probe_port import port_problems
+from clussvc.state.resources.value_rules import check_ipv6_address
+from clussvc.system.net import ndp
+from clussvc.system.net.expiring_address import find_interface
+from clussvc.system.net.interface_choice import InterfaceChoice
+from clussvc.system.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, Link
 
 
 class IPv6Address(AddressType):

@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.paths import on_disk
-from clussvc.resources.types.base import Finished, Resource, update_warning
+from clussvc.plugin.sdk.paths import on_disk
+from clussvc.plugin.types.base import Finished, Resource, update_warning
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import package_hint
 
 KINIT_TIMEOUT_MS: Final = 30_000
 NETBIOS_MAX: Final = 15

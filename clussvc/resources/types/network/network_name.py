@@ -21,22 +21,22 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change, ResourceView
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk.paths import on_disk, private_run_directory
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, text_property, update_warning, values_of
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.sdk.paths import on_disk, private_run_directory
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.base import Resource, ResourceType, text_property, update_warning, values_of
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.network.dns.records import VirtualServer, check_names, parse_server, parse_tsig_key
 from clussvc.resources.types.network.keytab import NETBIOS_MAX, PACKAGES, Keytab, missing_program, verify_keytab
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change, ResourceView
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.timed_queue import TimedQueue
 
 if TYPE_CHECKING:
     from clussvc.resources.types.network.dns.publisher import Publisher

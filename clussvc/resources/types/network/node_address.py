@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import ClassVar
 
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.types.base import ResourceType
+from clussvc.plugin.types.type_info import ResourceTypeInfo
 
 
 class NodeAddress(ResourceType):

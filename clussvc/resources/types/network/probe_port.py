@@ -19,12 +19,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux.net.listeners import describe_listener
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.probe_ports import PROBE_PORT
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.type_info import PropertyInfo
+from clussvc.state.resources.probe_ports import PROBE_PORT
+from clussvc.system.net.listeners import describe_listener
 
 CLIENTS_MAX: Final = 256
 """A further client displaces the oldest one."""

@@ -10,21 +10,21 @@ import threading
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, RANKED_BY_POSITION, TIMEOUTS, parse_score
-from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.sdk.run_command import CommandResult, run_command
-from clussvc.resources.sdk.sockets.service_link import DISCONNECTED, connect
-from clussvc.resources.types.base import CANNOT_ASK, Finished, Resource, text_property
+from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.run_command import CommandResult, run_command
+from clussvc.plugin.sdk.sockets.service_link import DISCONNECTED, connect
+from clussvc.plugin.types.base import CANNOT_ASK, Finished, Resource, text_property
 from clussvc.resources.types.ocf import clones, paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.crm_shims import install_shims, take_unanswered
 from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
 from clussvc.resources.types.ocf.repairs import report_repair
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.syscalls import monotonic_ms
 
 LOGGED_ACTIONS: Final = frozenset({"start", "stop", "promote", "demote", "reload", "reload-agent"})
 TIMEOUT_SHARE: Final = 0.9

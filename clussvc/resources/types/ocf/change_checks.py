@@ -16,8 +16,8 @@ from clussvc.model.resources.ocf_agents import (
     needs_leadership,
     notification_problem,
 )
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change, ResourceView
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change, ResourceView
 
 
 def initial_identity(agent: ResourceView) -> dict[str, str]:

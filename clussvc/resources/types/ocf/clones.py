@@ -10,12 +10,12 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from clussvc.linux.files import replace_file
 from clussvc.model.resources.clone_state import CloneState, Notification
 from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import NO_SCORE, parse_score
 from clussvc.model.resources.replicas import Primary
 from clussvc.resources.types.ocf.meta_attributes import MetaAttributes
+from clussvc.system.files import replace_file
 
 
 def is_loopback_address(agent: str, parameters: Mapping[str, str]) -> bool:

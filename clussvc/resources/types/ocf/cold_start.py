@@ -7,10 +7,10 @@ election covers only the instances that are already active. So the cluster compa
 
 from __future__ import annotations
 
-from clussvc.linux.host import pacemaker
 from clussvc.model.resources.clone_state import CloneState, Role, pacemaker_attribute
 from clussvc.model.resources.node_attributes import SCORE_PREFIX
-from clussvc.resources.sdk.sockets.service_link import ServiceLink
+from clussvc.plugin.sdk.sockets.service_link import ServiceLink
+from clussvc.system.host import pacemaker
 
 
 def expire_score(link: ServiceLink, clone: str, instance: str, *, adopted: bool) -> None:

@@ -10,9 +10,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from typing import Any, Final
 
-from clussvc.linux.storage import loop_devices
-from clussvc.linux.storage.mounts import mount_at
-from clussvc.linux.storage.unmounting import MountedDisk, release
+from clussvc.system.storage import loop_devices
+from clussvc.system.storage.mounts import mount_at
+from clussvc.system.storage.unmounting import MountedDisk, release
 
 EXCLUSIVE: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "vfat", "exfat", "ntfs3", "f2fs", "jfs"})
 """File systems that only one node may mount."""

@@ -9,17 +9,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import CloneState, DataPosition, Notification, Role
 from clussvc.model.resources.ocf_agents import INFINITY, describe_score
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
-from clussvc.resources.types.base import Finished, Resource
+from clussvc.plugin.types.base import Finished, Resource
 from clussvc.resources.types.ocf import clones, cold_start, paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.actions import AgentActions, reporting_progress
 from clussvc.resources.types.ocf.peers import Peers, announcement
+from clussvc.system.syscalls import monotonic_ms
 
 FOLLOW_TIMEOUT_MS: Final = 10_000
 """Timeout for notifying a replica of a new primary. Some agents block until they have all data, and cannot be promoted

@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
@@ -33,12 +32,10 @@ from clussvc.model.resources.ocf_agents import (
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change, ResourceView
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import ADOPTS, STILL_RUNNING, Finished, Resource, ResourceType, text_property
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import may_come_with_a_disk
+from clussvc.plugin.types.base import ADOPTS, STILL_RUNNING, Finished, Resource, ResourceType, text_property
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import may_come_with_a_disk
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.ocf import paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.actions import (
@@ -56,6 +53,9 @@ from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
 from clussvc.resources.types.ocf.metadata import Metadata, as_text
 from clussvc.resources.types.ocf.positions import SERVERS, Server, query_position
 from clussvc.resources.types.ocf.refusals import refusal_in
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change, ResourceView
+from clussvc.system.syscalls import monotonic_ms
 
 VALIDATE_TIMEOUT_MS: Final = 7_000
 READY_TIMEOUT_MS: Final = 1_700

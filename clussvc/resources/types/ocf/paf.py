@@ -15,11 +15,11 @@ from collections.abc import Mapping
 from pathlib import Path, PurePath
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import DataPosition
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath
 
 AGENT: Final = "pgsqlms"
 STANDBY_SIGNAL_SINCE: Final = 12

@@ -18,8 +18,6 @@ from typing import Any, Final
 
 import msgspec
 
-from clussvc.linux.host import pacemaker
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
@@ -32,8 +30,10 @@ from clussvc.model.resources.clone_state import (
     member_attribute,
     promotion_attribute,
 )
-from clussvc.resources.sdk.sockets.service_link import ServiceLink
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.sockets.service_link import ServiceLink
+from clussvc.plugin.types.base import Resource
+from clussvc.system.host import pacemaker
+from clussvc.system.syscalls import monotonic_ms
 
 LISTEN_MS: Final = 5_000
 RETRY_MS: Final = 200

@@ -9,12 +9,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePath
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.ocf_agents import POSITION_COMMAND
 from clussvc.model.resources.switchover import POSITION_LENGTH_MAX
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.system.guarded import GuardedPath
 
 QUERY_TIMEOUT_MS: Final = 5_000
 

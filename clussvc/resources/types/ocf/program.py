@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
-from clussvc.resources.sdk.run_command import run_command
+from clussvc.plugin.sdk.run_command import run_command
 from clussvc.resources.types.ocf.metadata import TIMEOUT_MS, Metadata, parse_metadata
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import package_hint
 
 METADATA_TIMEOUT_MS: Final = TIMEOUT_MS
 """Timeout for the ``meta-data`` action. Agents run many programs even for that, and a timeout fails the start."""

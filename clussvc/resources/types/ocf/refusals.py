@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from clussvc import masking
 from clussvc.model.resources.conditions import Condition
+from clussvc.system import masking
 
 _MYSQL: Final = {
     Condition.BUSY: r"ERROR (1040|1203|1226) \(.*",

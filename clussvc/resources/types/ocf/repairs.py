@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from clussvc.resources.sdk.data_changes import report_data_change
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.data_changes import report_data_change
+from clussvc.plugin.types.base import Resource
 
 _REPAIR: Final = re.compile(
     r"\b(CLEARED|FIXED|TRUNCATED|RELOCATED|SALVAGED|RECONNECTED|UNLINKED|DELETED|RECREATED)\.|with errors, check forced"

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
+from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
@@ -14,12 +15,11 @@ from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.operations.jobs import only_reads
-from clussvc.replication.handler import parts_of
-from clussvc.replication.rules.risks import job_risks
-from clussvc.resource_manager.known_types import find_type
+from clussvc.plugin.replica_admin.handler import parts_of
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
+from clussvc.state.replication.risks import job_risks
+from clussvc.state.resources.known_types import find_type
 
 if TYPE_CHECKING:
     from clussvc.resources.types.postgresql.requests import DatabaseParts

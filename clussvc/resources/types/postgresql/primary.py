@@ -5,7 +5,7 @@ clients use, and depends on that address. Replicas reach the primary through it,
 to receive all WAL. Without a floating address they connect to its node for just as long
 (:func:`clussvc.groups.promotion.primary_address`).
 
-The order of a promotion is that of :mod:`clussvc.replication.rules.sync_set`: begin a term in the replicated log,
+The order of a promotion is that of :mod:`clussvc.state.replication.sync_set`: begin a term in the replicated log,
 promote the server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From
 then on the :mod:`sync standby manager <.replication.sync>` maintains the synchronous set. To demote the server, it is
 stopped with all its sessions, and its replica resource restarts it as a standby.
@@ -23,22 +23,16 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, TypeVar
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.tree import started_at
-from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
 from clussvc.model.suggestions import command
-from clussvc.replication.rules.modes import mode_problems
-from clussvc.replication.sdk.keeper import recorded_set
-from clussvc.replication.sdk.replay_wait import REPORT_INTERVAL_S, await_replay
-from clussvc.replication.sdk.switchover import Demotion, await_comparison, begin_term, require_current_data
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resource_manager.hooks.views import Change
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Copies, Resource, ResourceType
+from clussvc.plugin.replication.keeper import recorded_set
+from clussvc.plugin.replication.replay_wait import REPORT_INTERVAL_S, await_replay
+from clussvc.plugin.replication.switchover import Demotion, await_comparison, begin_term, require_current_data
+from clussvc.plugin.types.base import Copies, Resource, ResourceType
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.postgresql.config.changes import node_list_verdicts
 from clussvc.resources.types.postgresql.monitoring.logical_slots import check_logical_slots
 from clussvc.resources.types.postgresql.monitoring.unlogged import UnloggedTableWatch
@@ -63,6 +57,12 @@ from clussvc.resources.types.postgresql.server.shutdown import only_archiver_rem
 from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.state.hooks.results import Verdict
+from clussvc.state.hooks.views import Change
+from clussvc.state.replication.modes import mode_problems
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.tree import started_at
+from clussvc.system.syscalls import pidfd_open
 
 REPLICA_TYPE: Final = "PostgreSQL Copy"
 FREE_BYTES_MIN: Final = 16 << 20

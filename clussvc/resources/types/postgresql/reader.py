@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
 from clussvc.model.resources.traits import Capability
-from clussvc.replication.sdk.reader import REPLAY_LIMITS, ReaderType
-from clussvc.resources.sdk.figures import read_figures
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, values_of
+from clussvc.plugin.metrics import read_figures
+from clussvc.plugin.readers import REPLAY_LIMITS, ReaderType
+from clussvc.plugin.types.base import Resource, values_of
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import REFUSALS, driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.syscalls import monotonic_ms
 
 
 class PostgreSQLReader(ReaderType):

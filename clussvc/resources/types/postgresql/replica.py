@@ -20,32 +20,26 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.data.restore_tests import RESTORE_TEST_PROPERTIES, concerns_only_tests
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.suggestions import advice
-from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
-from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, concerns_only_tests
-from clussvc.replication.rules.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
-from clussvc.replication.rules.takeover import Backlog
-from clussvc.replication.sdk.certificates import ServerCertificate
-from clussvc.replication.sdk.kept_data import KeptData
-from clussvc.replication.sdk.switchover import is_in_sync
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk.property_bag import PropertyBag
-from clussvc.resources.sdk.secret_files import remember_secret_files
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, text_property, values_of
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.paths import remember_secret_files
+from clussvc.plugin.replication.kept_data import KeptData
+from clussvc.plugin.replication.restore_test import Restored, RestoreTest, RestoreTestable, restore_test_problems
+from clussvc.plugin.replication.switchover import is_in_sync
+from clussvc.plugin.sdk.property_bag import PropertyBag
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.base import Resource, text_property, values_of
+from clussvc.plugin.types.certificates import ServerCertificate
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.postgresql.backup import kept_data as kept_sets
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -97,9 +91,15 @@ from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.timelines import remove_unfollowed_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker
+from clussvc.state.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.state.replication.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
+from clussvc.state.replication.takeover import Backlog
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.guarded import GuardedPath
 
 if TYPE_CHECKING:
-    from clussvc.resources.sdk.jobs import Job
+    from clussvc.plugin.jobs import Job
 
 WORKERS: Final[tuple[type[Worker], ...]] = (
     DurabilityWorker,

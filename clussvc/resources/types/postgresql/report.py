@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, pending_settings
 from clussvc.model.config import Config
 from clussvc.model.states import ResourceState
-from clussvc.replication.rules.exclusions import IN_ANOTHER_SITE, node_options
-from clussvc.replication.rules.possible_owners import impossible_owners
+from clussvc.state.replication.exclusions import IN_ANOTHER_SITE, node_options
+from clussvc.state.replication.possible_owners import impossible_owners
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import DatabaseServer, DatabaseStatus

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.api.requests import ApiObject, Change, Plain
 from clussvc.api.support.risks import DATA_LOSS, HARMLESS, LESS_PROTECTION, OUTAGE
 from clussvc.api.support.roles import Role
-from clussvc.replication.requests import ReplicaParts
+from clussvc.plugin.replica_admin.requests import ReplicaParts
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow

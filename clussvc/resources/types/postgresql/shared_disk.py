@@ -24,8 +24,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
@@ -33,14 +31,10 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort
-from clussvc.resource_manager.hooks.views import NodeView, ResourceView
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk.listening import require_free, require_listening
-from clussvc.resources.sdk.paths import addresses, on_disk
-from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import (
+from clussvc.plugin.sdk.listening import require_free, require_listening
+from clussvc.plugin.sdk.paths import addresses, on_disk
+from clussvc.plugin.sdk.server import WILDCARD_TEST_ADDRESS
+from clussvc.plugin.types.base import (
     STILL_RUNNING,
     Finished,
     Process,
@@ -49,8 +43,9 @@ from clussvc.resources.types.base import (
     text_property,
     update_warning,
 )
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.postgresql.config.changes import HOST_SERVER
 from clussvc.resources.types.postgresql.config.checks import check_running_server
 from clussvc.resources.types.postgresql.config.effects import remark_on_shared_disk
@@ -66,6 +61,11 @@ from clussvc.resources.types.postgresql.server.recovery import describe_recovery
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.state.hooks.results import HostNeeds, OpenPort
+from clussvc.state.hooks.views import NodeView, ResourceView
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.syscalls import pidfd_open
 
 QUERY_TIMEOUT_MS: Final = 10_000
 """Timeout for the health query."""

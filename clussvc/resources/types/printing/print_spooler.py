@@ -16,22 +16,22 @@ from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
 
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.security.access_lists import mistyped_network
-from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.sdk import apparmor
-from clussvc.resources.sdk.change_checks import opening
-from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, require_root_only, runtime_directory
-from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items, with_port
-from clussvc.resources.sdk.server_checks import missing_directory, rejection
-from clussvc.resources.sdk.tcp_check import first_reply
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.sdk import apparmor
+from clussvc.plugin.sdk.change_checks import opening
+from clussvc.plugin.sdk.paths import addresses, data_directory, link_from_disk, require_root_only, runtime_directory
+from clussvc.plugin.sdk.server import ServerType, Values, check_single_line, items, with_port
+from clussvc.plugin.sdk.server_checks import missing_directory, rejection
+from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.printing.cups_backends import unconnected_queues
+from clussvc.state.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
 
 SOCKET: Final = "cups.sock"
 QUERY_TIMEOUT_S: Final = 10.0

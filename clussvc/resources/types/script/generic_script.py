@@ -2,7 +2,7 @@
 
 The file may define ``open, online, offline, terminate, looks_alive, is_alive, close``, each of which receives the
 resource. Only ``looks_alive`` and ``is_alive`` are required. Further optional entry points are distinguished from the
-script's own helpers by their parameter names (:mod:`clussvc.resources.types.signatures`).
+script's own helpers by their parameter names (:mod:`clussvc.plugin.sdk.signatures`).
 
 The file is executed each time the resource is opened, which happens before every online, so its globals do not outlive
 a run. For online, offline and similar calls, True, 0 and None mean success, which covers both conventions of MSCS
@@ -24,7 +24,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, cast
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -34,20 +33,13 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.spelling import closest_name
-from clussvc.replication.replica_type import ReplicaType
-from clussvc.replication.rules.durability import CommitRule
-from clussvc.replication.rules.modes import NODE_PROPERTIES
-from clussvc.replication.rules.replica_lag import Observation
-from clussvc.replication.rules.takeover import UNREACHABLE, Backlog
-from clussvc.resource_manager.hooks.results import HostNeeds
-from clussvc.resource_manager.hooks.views import NodeView, ResourceView
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk import paths
-from clussvc.resources.sdk.errors import CallAborted
-from clussvc.resources.sdk.validation import TRIAL_ID, as_problems
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Properties, Resource, text_property
-from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.replication.replica_type import ReplicaType
+from clussvc.plugin.sdk import paths
+from clussvc.plugin.sdk.errors import CallAborted
+from clussvc.plugin.sdk.validation import TRIAL_ID, as_problems
+from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING, Properties, Resource, text_property
+from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.script.lint import (
     always_true_checks,
     checks_nothing,
@@ -59,6 +51,14 @@ from clussvc.resources.types.script.loader import Functions, Script, explain, lo
 from clussvc.resources.types.script.ready_scripts import script_needs
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
 from clussvc.resources.types.script.suspension import is_declared, obstacle_in
+from clussvc.state.hooks.results import HostNeeds
+from clussvc.state.hooks.views import NodeView, ResourceView
+from clussvc.state.replication.durability import CommitRule
+from clussvc.state.replication.modes import NODE_PROPERTIES
+from clussvc.state.replication.replica_lag import Observation
+from clussvc.state.replication.takeover import UNREACHABLE, Backlog
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.guarded import GuardedPath
 
 PROBE_TIMEOUT_S: Final = 1.0
 """How long a probe waits for the health checks of a script."""

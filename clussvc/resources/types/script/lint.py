@@ -18,8 +18,8 @@ from pathlib import PurePath
 from types import CodeType
 from typing import Any, Final
 
+from clussvc.plugin.sdk.signatures import OPTIONAL_FUNCTIONS
 from clussvc.resources.types.script.loader import BASIC_ENTRY_POINTS, COMPILED_MAX, Script, folded
-from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS
 
 HEALTH_CHECKS: Final = ("looks_alive", "is_alive")
 _PARAMETERS: Final = {**dict.fromkeys(BASIC_ENTRY_POINTS, ("resource",)), **OPTIONAL_FUNCTIONS}

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from types import CodeType
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import NotUtf8
-from clussvc.resources.sdk.errors import CallAborted, describe_error
-from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameters
+from clussvc.plugin.sdk.errors import CallAborted, describe_error
+from clussvc.plugin.sdk.signatures import OPTIONAL_FUNCTIONS, has_parameters
+from clussvc.system.guarded import GuardedPath
 
 SCRIPT_BYTES_MAX: Final = 1 << 20
 COMPILED_MAX: Final = 64

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort
-from clussvc.resource_manager.hooks.views import ResourceView
-from clussvc.resources.sdk.paths import RUNTIME_ROOT
+from clussvc.plugin.sdk.paths import RUNTIME_ROOT
+from clussvc.state.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort
+from clussvc.state.hooks.views import ResourceView
 
 _REDIS_UNITS: Final = tuple(
     f"{name}{end}.service" for name in ("redis", "valkey") for end in ("-server", "", "@default")

@@ -23,20 +23,20 @@ from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resource_manager.hooks.results import HostNeeds, Verdict
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resource_manager.value_rules import check_service
-from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property, update_warning
+from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property, update_warning
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.service import systemctl, unit_family, unit_guard, unit_override, unit_warnings
 from clussvc.resources.types.service.init_script import InitScript, check_installed
 from clussvc.resources.types.service.systemd_unit import SystemdUnit, check_startable
+from clussvc.state.hooks.results import HostNeeds, Verdict
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.state.resources.value_rules import check_service
+from clussvc.system.guarded import GuardedPath
 
 KILL_TIMEOUT_MS: Final = 3_000
 """Timeout for killing the service. The monitor retries, and gives up shortly afterwards."""

@@ -27,12 +27,12 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError, ProgramCrashed
-from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING
+from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING
 from clussvc.resources.types.service import package_manager, unit_family, unit_guard, unit_override
 from clussvc.resources.types.service.systemctl import Run, Systemctl, UnitStatus, unit_name
 from clussvc.resources.types.service.unit_processes import UnitProcesses, kill_mount_users, members
+from clussvc.system.syscalls import monotonic_ms
 
 STOP_ROUND_MS: Final = 5_000
 """A stop is requested again after this time, because another job may have replaced it."""

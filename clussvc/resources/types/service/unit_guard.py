@@ -15,8 +15,8 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import write_atomically
 from clussvc.resources.types.service import unit_override
+from clussvc.system.files import write_atomically
 
 DIRECTORY: Final = Path("/etc/systemd/system")  # unguarded: root's system directory
 STEM: Final = "zz-guard-clussvc"

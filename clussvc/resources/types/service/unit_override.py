@@ -30,11 +30,11 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.process.cgroups import MONITORS_UNIT_PREFIX
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.service import systemctl
 from clussvc.resources.types.service.systemctl import Systemctl, UnitStatus
+from clussvc.system.files import replace_file
+from clussvc.system.process.cgroups import MONITORS_UNIT_PREFIX
 
 RELOAD_TIMEOUT_MS: Final = 20_000
 DATE_S: Final = 946_684_800

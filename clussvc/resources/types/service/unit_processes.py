@@ -17,10 +17,10 @@ import time
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux.process.cgroups import ControlGroup, find_group
-from clussvc.linux.process.procfs import describe_process
-from clussvc.linux.storage import holders, mounts
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.system.process.cgroups import ControlGroup, find_group
+from clussvc.system.process.procfs import describe_process
+from clussvc.system.storage import holders, mounts
+from clussvc.system.syscalls import monotonic_ms
 
 KILL_AGAIN_MS: Final = 5
 HOLDER: Final = "clussvc-suspended"

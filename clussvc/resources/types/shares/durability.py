@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.linux.storage.mounts import Mount
+from clussvc.system.storage.mounts import Mount
 
 HONOUR_DIRSYNC: Final = frozenset(("ext2", "ext3", "ext4", "xfs", "f2fs"))
 ALWAYS_SYNCHRONOUS: Final = frozenset(("nfs", "nfs4"))

@@ -14,16 +14,13 @@ import functools
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.hooks.results import HostNeeds, Verdict, Violation
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.sdk.paths import addresses
-from clussvc.resources.sdk.server_checks import root_only_directory
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.paths import addresses
+from clussvc.plugin.sdk.server_checks import root_only_directory
+from clussvc.plugin.types.base import Resource, ResourceType
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import ResourceTypeInfo
 from clussvc.resources.types.shares.domain import member
 from clussvc.resources.types.shares.overlaps import exposed_secrets
 from clussvc.resources.types.shares.smb_conf import problem_with_path
@@ -45,6 +42,9 @@ from clussvc.resources.types.shares.smb_server import (
     smb_responds,
 )
 from clussvc.resources.types.shares.values import domains
+from clussvc.state.hooks.results import HostNeeds, Verdict, Violation
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.system.guarded import GuardedPath
 
 STOP_GRACE_MS: Final = 2_000
 """Grace period after SIGTERM. Samba exits within a few hundredths of a second, unless it waits for a dead disk."""

@@ -14,19 +14,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.storage.mounts import Mount, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.hooks.results import HostNeeds, Verdict, Violation
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.sdk.paths import addresses, on_disk
-from clussvc.resources.sdk.server_checks import missing_directory
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
-from clussvc.resources.types.base import Resource, ResourceType, text_property, update_warning, values_of
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.paths import addresses, on_disk
+from clussvc.plugin.sdk.server_checks import missing_directory
+from clussvc.plugin.types.base import Resource, ResourceType, text_property, update_warning, values_of
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.domain import accounts
 from clussvc.resources.types.shares.domain.member import require_visible
@@ -52,6 +48,10 @@ from clussvc.resources.types.shares.smb_server import (
     running_server,
     server_at,
 )
+from clussvc.state.hooks.results import HostNeeds, Verdict, Violation
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.storage.mounts import Mount, mount_over
 
 CONTROL_TIMEOUT_MS: Final = 3_000
 NAME_TAKEN: Final = "another share has that name"

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
-from clussvc.global_update.instances import possible_owners
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource
@@ -19,9 +18,10 @@ from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
-from clussvc.resource_manager.known_types import has_capability
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.values import domains
+from clussvc.state.instances import possible_owners
+from clussvc.state.resources.known_types import has_capability
 
 if TYPE_CHECKING:
     from clussvc.resources.types.shares.requests import FileServerRow

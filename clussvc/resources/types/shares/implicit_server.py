@@ -12,11 +12,11 @@ import threading
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.paths import addresses
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.paths import addresses
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.shares.smb_server import IMPLICIT, POLL_INTERVAL_MS, SmbServer, smb_responds, state_of
+from clussvc.system.files import replace_file
 
 _lock: Final = threading.Lock()
 _users: Final[dict[Path, list[ServerUser]]] = {}

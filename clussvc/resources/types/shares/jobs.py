@@ -12,11 +12,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Self
 
-from clussvc.linux.files import locked_directory
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.jobs import Job, job
-from clussvc.resources.sdk.paths import require_root_only
+from clussvc.plugin.jobs import Job, job
+from clussvc.plugin.sdk.paths import require_root_only
 from clussvc.resources.types.shares.domain import joining, keytab, membership
 from clussvc.resources.types.shares.domain.accounts import invisible_accounts
 from clussvc.resources.types.shares.domain.controllers import find_controller, require_free_name
@@ -26,6 +24,8 @@ from clussvc.resources.types.shares.domain.tools import Tools, last_line, missin
 from clussvc.resources.types.shares.smb_conf import problem_with_path
 from clussvc.resources.types.shares.smb_server import SOCKET_PATH_MAX, create_state
 from clussvc.resources.types.shares.values import domains
+from clussvc.system.files import locked_directory
+from clussvc.system.guarded import GuardedPath
 
 Result = dict[str, Any]
 

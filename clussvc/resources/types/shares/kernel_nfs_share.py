@@ -16,18 +16,15 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import package_hint
-from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.paths import addresses, create_root_only, on_disk
-from clussvc.resources.sdk.server import current_values
-from clussvc.resources.sdk.server_checks import missing_directory, root_only_directory
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import STILL_RUNNING, Resource
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.paths import addresses, create_root_only, on_disk
+from clussvc.plugin.sdk.server import current_values
+from clussvc.plugin.sdk.server_checks import missing_directory, root_only_directory
+from clussvc.plugin.types.base import STILL_RUNNING, Resource
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.shares.nfs.access import Kind, Level, Rule, Squash
 from clussvc.resources.types.shares.nfs.base import NfsType
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
@@ -40,6 +37,9 @@ from clussvc.resources.types.shares.nfs.common import (
     server_name,
 )
 from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import package_hint
+from clussvc.system.storage.mounts import mount_at
 
 PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
 CONTROL: Final = Path("/proc/fs/nfsd")

@@ -23,22 +23,16 @@ from collections.abc import Mapping, Sequence, Set
 from pathlib import Path
 from typing import ClassVar, Final
 
-from clussvc.linux import without_ipv6
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.host.distribution import package_hint
-from clussvc.linux.storage.mounts import mount_over
-from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
-from clussvc.resources.sdk.paths import addresses, create_root_only, on_disk, private_run_directory, require_root_only
-from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS, current_values
-from clussvc.resources.sdk.server_checks import missing_directory, root_only_directory
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import Process, Resource, update_warning
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.paths import addresses, create_root_only, on_disk, private_run_directory, require_root_only
+from clussvc.plugin.sdk.server import WILDCARD_TEST_ADDRESS, current_values
+from clussvc.plugin.sdk.server_checks import missing_directory, root_only_directory
+from clussvc.plugin.types.base import Process, Resource, update_warning
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import ResourceTypeInfo
 from clussvc.resources.types.network.keytab import trusted_configuration
 from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.domain.member import repair_namespaces, require_visible
@@ -60,6 +54,12 @@ from clussvc.resources.types.shares.nfs.ganesha_conf import IDMAP_FILE, Instance
 from clussvc.resources.types.shares.nfs.lookup import exported
 from clussvc.resources.types.shares.nfs.properties import PROPERTIES, ServerProperties, parse
 from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
+from clussvc.system import without_ipv6
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.host.distribution import package_hint
+from clussvc.system.storage.mounts import mount_over
+from clussvc.system.syscalls import boottime_ms
 
 WITHOUT_BLKID_CACHE: Final = {"BLKID_FILE": "/dev/null"}
 """File handles contain the UUID of the file system. The node's cache may have that of the device's previous one."""

@@ -12,11 +12,11 @@ from functools import lru_cache
 from itertools import product
 from typing import Final
 
-from clussvc.resource_manager.hooks.results import Verdict, Violation
-from clussvc.resource_manager.hooks.views import Change, ClusterView, ResourceView
 from clussvc.resources.types.shares.nfs.exports import GANESHA, KERNEL, exports_of
 from clussvc.resources.types.shares.smb_conf import allows_writing
 from clussvc.resources.types.shares.values.samba_settings import lines_against_caching
+from clussvc.state.hooks.results import Verdict, Violation
+from clussvc.state.hooks.views import Change, ClusterView, ResourceView
 
 SERVER, SHARE = "File Server", "File Share"
 _NAME: Final = "Network Name"

@@ -1,4 +1,4 @@
-"""The compiled libraries that are preloaded into Ganesha and smbd. Their sources are in ``clussvc/native``."""
+"""The compiled libraries that are preloaded into Ganesha and smbd. Their sources are in ``clussvc/system/native``."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-DURABLE_METADATA: Final = "clussvc.native._durable_metadata"
-RPCBIND_REDIRECT: Final = "clussvc.native._rpcbind_redirect"
-SYNCOPS_DIRECTORY: Final = "clussvc.native._syncops_directory"
+DURABLE_METADATA: Final = "clussvc.system.native._durable_metadata"
+RPCBIND_REDIRECT: Final = "clussvc.system.native._rpcbind_redirect"
+SYNCOPS_DIRECTORY: Final = "clussvc.system.native._syncops_directory"
 FLUSHES_VARIABLE: Final = "CLUSSVC_FLUSHES_FILE"
 """Names a file that DURABLE_METADATA creates once Ganesha's backend is bound to its functions."""
 UNFLUSHED_FILE: Final = "unflushed"

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.server import listed
+from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.shares.values.samba_settings import by_key, is_read_only
 
 SHARE_NAME_MAX: Final = 80

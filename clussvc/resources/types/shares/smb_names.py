@@ -14,9 +14,9 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
 
 RECORD: Final = "share-names.json"
 _relative: Final = functools.lru_cache(4_096)(os.path.relpath)

@@ -29,19 +29,15 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import read_or_empty
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import detect
-from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.resources.sdk.listening import require_free
-from clussvc.resources.sdk.paths import addresses, create_root_only, link_from_disk, node_run_directory, on_disk
-from clussvc.resources.sdk.tcp_check import first_reply
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Process, Resource, text_property
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.listening import require_free
+from clussvc.plugin.sdk.paths import addresses, create_root_only, link_from_disk, node_run_directory, on_disk
+from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.types.base import Process, Resource, text_property
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.domain.member import Member, member_of
 from clussvc.resources.types.shares.domain.tools import linked_run_directory
@@ -50,6 +46,10 @@ from clussvc.resources.types.shares.smb_options import lock_directory
 from clussvc.resources.types.shares.smb_options.identity import keep_sid, last_name
 from clussvc.resources.types.shares.smb_options.properties import Values
 from clussvc.resources.types.shares.smb_shares import setting, table_of
+from clussvc.system.files import read_or_empty
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import detect
+from clussvc.system.process.tree import started_at
 
 PORT: Final = 445
 PROGRAMS: Final = ("smbd", "smbcontrol")

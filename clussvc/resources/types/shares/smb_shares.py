@@ -19,14 +19,14 @@ from pathlib import Path
 from typing import Any, Final, TypeVar, cast
 from urllib.parse import quote, unquote
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.syscalls import monotonic_ms
-from clussvc.linux.wakeup import Wakeup
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.shares import preload, smb_names
 from clussvc.resources.types.shares.smb_options.lines import server_text
 from clussvc.resources.types.shares.smb_options.properties import Values
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.syscalls import monotonic_ms
+from clussvc.system.wakeup import Wakeup
 
 RELOAD_DELAY_MS: Final = 1_000
 """After this time, a reload no longer waits for shares that are still starting."""

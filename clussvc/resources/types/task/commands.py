@@ -11,15 +11,15 @@ from clussvc.model.programs.task_runs import Outcome
 from clussvc.model.suggestions import command
 from clussvc.model.user_input import units
 from clussvc.model.user_input.time_zones import find_zone
+from clussvc.plugin.commands.actions import Action, console_actions
+from clussvc.plugin.commands.declaration import argument, change, query
+from clussvc.plugin.commands.kinds import RESOURCE
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.tables import facts
+from clussvc.plugin.commands.output.terminal import table
+from clussvc.plugin.commands.session import Session, WaitState
 from clussvc.resources.types.task import requests
 from cluster_cli.commands import common
-from cluster_cli.commands.actions import Action, console_actions
-from cluster_cli.commands.declaration import argument, change, query
-from cluster_cli.commands.kinds import RESOURCE
-from cluster_cli.output.render import Screen
-from cluster_cli.output.tables import facts
-from cluster_cli.output.terminal import table
-from cluster_cli.session import Session, WaitState
 
 Row = Mapping[str, Any]
 

@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 
 from prometheus_client.core import Metric
 
+from clussvc.admin.metrics.builder import FamilyBuilder
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.linux.syscalls import wall_ms
-from clussvc.metrics.builder import FamilyBuilder
 from clussvc.resources.types.task.overview import tasks
 from clussvc.resources.types.task.requests import Task
+from clussvc.system.syscalls import wall_ms
 
 
 def metrics(assessment: Assessment) -> Iterator[Metric]:

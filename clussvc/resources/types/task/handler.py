@@ -5,8 +5,6 @@ from __future__ import annotations
 from clussvc.admin.handlers.base import BadArgument, Refused, answers, makes
 from clussvc.admin.handlers.package import PackageHandler
 from clussvc.api.requests import encoded
-from clussvc.global_update.updates import SetResourceProperties, Update
-from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Resource
 from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_TYPE, TaskRecord
 from clussvc.model.reports import Report
@@ -15,6 +13,8 @@ from clussvc.model.win32 import Win32
 from clussvc.resources.types.task import requests
 from clussvc.resources.types.task.overview import describe, tasks
 from clussvc.resources.types.task.requests import TaskRow
+from clussvc.state.updates import SetResourceProperties, Update
+from clussvc.system.syscalls import wall_ms
 
 
 class TaskHandler(PackageHandler):

@@ -9,9 +9,9 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.programs.task_runs import RUN_REQUEST, Outcome, TaskRecord
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.known_types import type_of
 from clussvc.resources.types.task.requests import Task
 from clussvc.resources.types.task.schedule import due_ms, with_schedule
+from clussvc.state.resources.known_types import type_of
 
 
 def tasks(config: Config, now_ms: int) -> list[Task]:

@@ -9,7 +9,7 @@ from functools import lru_cache
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.programs.task_runs import TaskRecord
-from clussvc.resources.sdk.cron import CronSchedule
+from clussvc.plugin.sdk.cron import CronSchedule
 
 
 def due_ms(record: TaskRecord) -> int:

@@ -19,9 +19,9 @@ from urllib.parse import parse_qs
 
 import psycopg
 
-from clussvc import http_server
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.transactions.two_phase_commit import Coordinator, PartsOmitted
+from clussvc.system import http_server
+from clussvc.system.guarded import GuardedPath
 
 WORKER_THREADS: Final = 32
 """Requests that are handled at once. Further requests wait."""

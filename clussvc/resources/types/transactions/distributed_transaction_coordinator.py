@@ -15,11 +15,11 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
-from clussvc.linux.host.distribution import package_hint
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resources.sdk.paths import data_directory, require_root_only
-from clussvc.resources.sdk.server import ServerType, Values, items
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.plugin.sdk.paths import data_directory, require_root_only
+from clussvc.plugin.sdk.server import ServerType, Values, items
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.system.host.distribution import package_hint
 
 CLIENT_LIBRARY: Final = "libpq.so.5"
 QUERY_TIMEOUT_S: Final = 25.0

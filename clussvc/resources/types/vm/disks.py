@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.guarded.walk import walking
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.guarded.walk import walking
 
 SIGNATURES: Final = {
     "qcow2": (0, b"QFI\xfb"),

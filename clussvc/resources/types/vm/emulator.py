@@ -5,7 +5,7 @@ from __future__ import annotations
 import platform
 import shutil
 
-from clussvc.linux.host.distribution import Distribution, Family
+from clussvc.system.host.distribution import Distribution, Family
 
 
 def qemu(host: Distribution) -> str:

@@ -19,12 +19,12 @@ import secrets
 import socket
 from typing import Any, Final
 
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.paths import private_run_directory
-from clussvc.resources.sdk.server import with_port
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.paths import private_run_directory
+from clussvc.plugin.sdk.server import with_port
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.vm.qmp import qmp_command
+from clussvc.system.files import write_atomically
 
 HANDSHAKE_PROPERTY: Final = "Migration"
 RANDOM_DIGITS: Final = 64

@@ -7,8 +7,8 @@ import socket
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.files import short_path
 from clussvc.model.errors import ClusterError
+from clussvc.system.files import short_path
 
 SOCKET: Final = "qmp.sock"
 TIMEOUT_S: Final = 20.0

@@ -20,27 +20,27 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import detect
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.storage import file_locks
-from clussvc.linux.storage.lock_protection import lock_protects
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resources.sdk.foreign_processes import having_open
-from clussvc.resources.sdk.paths import on_disk, private_run_directory
-from clussvc.resources.sdk.server import ServerType, Values, items
-from clussvc.resources.sdk.server_checks import rejection
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Process, Resource
-from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.sdk.foreign_processes import having_open
+from clussvc.plugin.sdk.paths import on_disk, private_run_directory
+from clussvc.plugin.sdk.server import ServerType, Values, items
+from clussvc.plugin.sdk.server_checks import rejection
+from clussvc.plugin.types.base import Process, Resource
+from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.vm import disks as qemu_disks
 from clussvc.resources.types.vm.emulator import qemu, qemu_panic_device
 from clussvc.resources.types.vm.guest_probe import EVENT_SOCKET, ProbeAction, ProbeOutage, ResetWatch
 from clussvc.resources.types.vm.migration import HANDSHAKE_PROPERTY, QemuMigration
 from clussvc.resources.types.vm.qmp import SOCKET, qmp_command
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import detect
+from clussvc.system.net import rtnetlink
+from clussvc.system.storage import file_locks
+from clussvc.system.storage.lock_protection import lock_protects
+from clussvc.system.syscalls import monotonic_ms
 
 QEMU: Final = qemu(detect())
 PROBE_CONNECT_TIMEOUT_S: Final = 3.0

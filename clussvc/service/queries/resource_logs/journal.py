@@ -7,8 +7,8 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any, Final
 
-from clussvc import masking
 from clussvc.model.service_log.resource_logs import LogEntry
+from clussvc.system import masking
 
 TIMEOUT_S: Final = 10
 ENTRY_BYTES_MAX: Final = 1 << 20

@@ -14,9 +14,9 @@ from datetime import datetime
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.line_files import lines_backwards, lines_from
 from clussvc.model.service_log.resource_logs import LogEntry
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.line_files import lines_backwards, lines_from
 
 _TIME: Final = re.compile(rb"(\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?) ?(UTC|GMT|Z|[+-]\d\d(?::?\d\d)?)?")
 

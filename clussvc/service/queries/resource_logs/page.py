@@ -18,17 +18,17 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.threads import in_thread
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
 from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.store import StoredLog, resource_of, store_directory
-from clussvc.ports import ClusterAccess
-from clussvc.resource_manager.hooks.calls import HookCall
 from clussvc.service.queries.resource_logs.journal import UnitJournal
 from clussvc.service.queries.resource_logs.log_file import LogFile
+from clussvc.state.hooks.calls import HookCall
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.threads import in_thread
 
 PAGE_BYTES_MAX: Final = 200_000
 ENTRY_OVERHEAD_BYTES: Final = 100

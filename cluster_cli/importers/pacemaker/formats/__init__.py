@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.pacemaker.formats.crm import CrmReader
 from cluster_cli.importers.pacemaker.formats.document import Document
 from cluster_cli.importers.pacemaker.formats.pcs import PcsReader
 from cluster_cli.importers.pacemaker.formats.script import PROMPT, Script
 from cluster_cli.importers.pacemaker.formats.words import NotUnderstood, Words
-from cluster_cli.session import CommandFailed
 
 _REMEDY: Final = "Import the output of 'cibadmin --query' or 'pcs cluster cib'."
 _XML_START: Final = re.compile(r"^[ \t]*<(?=[?!a-z])", re.MULTILINE)

@@ -12,10 +12,10 @@ import pytest
 from clussvc.diagnostics.validate.host import network, system
 from clussvc.diagnostics.validate.host.facts import HostFacts, Interface, Needs, Platform, Unit
 from clussvc.diagnostics.validate.host.report import machine_report
-from clussvc.linux.host.inspection import read_confinement, read_platform
-from clussvc.linux.host.networking import with_managers
-from clussvc.linux.host.reading import HostReader
-from clussvc.linux.host.restarts import TIMERS, read_restarts
+from clussvc.system.host.inspection import read_confinement, read_platform
+from clussvc.system.host.networking import with_managers
+from clussvc.system.host.reading import HostReader
+from clussvc.system.host.restarts import TIMERS, read_restarts
 
 OVERRIDE = (Path(__file__).parents[4] / "packaging/needrestart/clussvc.conf").read_text()
 NEEDRESTART = {"usr/sbin/needrestart": "", "etc/needrestart/needrestart.conf": "#$nrconf{restart} = 'l';\n"}

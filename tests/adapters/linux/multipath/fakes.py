@@ -10,9 +10,9 @@ import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from clussvc.linux.storage.protocols import scsi
-from clussvc.ports import Registrants
-from clussvc.quorum.devices.multipath_device import MultipathDevice
+from clussvc.admin.access import Registrants
+from clussvc.consensus.devices.multipath_device import MultipathDevice
+from clussvc.system.storage.protocols import scsi
 from tests.adapters.quorum.reservations import GOOD, Reservations
 
 _numbers = itertools.count()

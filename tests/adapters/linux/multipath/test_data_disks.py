@@ -9,14 +9,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.linux.storage.multipath import keeper, registration
-from clussvc.linux.storage.multipath.keeper import PathKeeper
-from clussvc.linux.storage.multipath.paths import is_idle
-from clussvc.linux.storage.multipath.queueing import NO_PATH_LIMIT_S, QueueGuard
-from clussvc.linux.storage.multipath.registration import release, seize, take_over
-from clussvc.linux.storage.protocols import scsi
-from clussvc.linux.storage.reserved_disks import key_of
 from clussvc.model.errors import ClusterError
+from clussvc.system.storage.multipath import keeper, registration
+from clussvc.system.storage.multipath.keeper import PathKeeper
+from clussvc.system.storage.multipath.paths import is_idle
+from clussvc.system.storage.multipath.queueing import NO_PATH_LIMIT_S, QueueGuard
+from clussvc.system.storage.multipath.registration import release, seize, take_over
+from clussvc.system.storage.protocols import scsi
+from clussvc.system.storage.reserved_disks import key_of
 from tests.adapters.linux.multipath.fakes import NEVER_S, FakeGate, Target
 from tests.waiting import wait_until
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage import device_mapper
-from clussvc.linux.storage.multipath import gate, maps
-from clussvc.linux.storage.protocols import scsi
+from clussvc.system.storage import device_mapper
+from clussvc.system.storage.multipath import gate, maps
+from clussvc.system.storage.protocols import scsi
 
 STATUS = "2 0 0 0 2 1 A 0 1 2 8:16 {} 0 0 1 E 0 1 2 8:0 A 1 0 1 "
 

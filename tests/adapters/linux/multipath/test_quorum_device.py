@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.devices import multipath_device
+from clussvc.consensus.devices.multipath_device import MultipathDevice, move_key
 from clussvc.consensus.disk import device_worker
-from clussvc.linux.storage.multipath.paths import is_idle
-from clussvc.linux.storage.protocols import scsi
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum
-from clussvc.quorum.devices import multipath_device
-from clussvc.quorum.devices.multipath_device import MultipathDevice, move_key
 from clussvc.quorum.disk.messages import Read
+from clussvc.system.storage.multipath.paths import is_idle
+from clussvc.system.storage.protocols import scsi
 from tests.adapters.linux.multipath.fakes import Target
 from tests.adapters.quorum.device_fixtures import sector
 from tests.adapters.quorum.test_contract import refused

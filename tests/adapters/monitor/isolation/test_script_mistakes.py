@@ -33,12 +33,12 @@ from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
 from clussvc.monitor.isolation.rate_limit import BURST
-from clussvc.resources.sdk.sockets.service_client import SOCKET_NAME
-from clussvc.resources.types.base import Process, Properties, Resource
-from clussvc.resources.types.config_check import ConfigCheck
+from clussvc.plugin.sdk.signatures import OPTIONAL_FUNCTIONS
+from clussvc.plugin.sdk.sockets.service_client import SOCKET_NAME
+from clussvc.plugin.types.base import Process, Properties, Resource
+from clussvc.plugin.types.config_check import ConfigCheck
 from clussvc.resources.types.script.generic_script import ScriptResource
 from clussvc.resources.types.script.loader import BASIC_ENTRY_POINTS
-from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS
 from clussvc.service.resource_types.inspector import TypeInspector
 from tests.adapters.monitor.isolation import mistakes
 from tests.adapters.resources.conftest import Driver, alive, spec

@@ -5,10 +5,10 @@ import time
 
 import pytest
 
-from clussvc import masking
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
 from clussvc.monitor.logs import collector, resource_log, spool, store
 from clussvc.monitor.logs.store import Line, StoredLog
+from clussvc.system import masking
 
 
 @pytest.fixture

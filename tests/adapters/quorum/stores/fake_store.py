@@ -11,7 +11,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from clussvc.http_server import HttpServer, Limits, Response
+from clussvc.system.http_server import HttpServer, Limits, Response
 from tests.waiting import wait_until
 
 CLIENT_THREADS = {"witness-check", "witness-http"}

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from clussvc.quorum.devices.stores.connecting import connect_to_any
+from clussvc.consensus.devices.stores.connecting import connect_to_any
 
 
 @pytest.fixture

@@ -11,16 +11,16 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.consensus.devices.file_share_witness import WitnessWriter
+from clussvc.consensus.devices.stores import preparation
+from clussvc.consensus.devices.stores.credentials import parse_credential
+from clussvc.consensus.devices.stores.objects import TRIAL_PREFIX
+from clussvc.consensus.devices.stores.transport import HttpRequest, Transport
+from clussvc.consensus.devices.stores.witness import StoreWitness
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import parse_store_url
-from clussvc.quorum.devices.file_share_witness import WitnessWriter
-from clussvc.quorum.devices.stores import preparation
-from clussvc.quorum.devices.stores.credentials import parse_credential
-from clussvc.quorum.devices.stores.objects import TRIAL_PREFIX
-from clussvc.quorum.devices.stores.transport import HttpRequest, Transport
-from clussvc.quorum.devices.stores.witness import StoreWitness
 from clussvc.service.main import main
 from clussvc.service.witness_daemon import storage
 from clussvc.service.witness_daemon.clients import Clients

@@ -10,19 +10,19 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.consensus.devices.file_share_witness import WitnessWriter
+from clussvc.consensus.devices.stores import objects, preparation, transport
+from clussvc.consensus.devices.stores import witness as witness_module
+from clussvc.consensus.devices.stores.witness import StoreWitness
 from clussvc.core.events import WitnessChecked
-from clussvc.http_server import Response
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.voting.witness import Witness
-from clussvc.quorum.devices.file_share_witness import WitnessWriter
-from clussvc.quorum.devices.stores import objects, preparation, transport
-from clussvc.quorum.devices.stores import witness as witness_module
-from clussvc.quorum.devices.stores.witness import StoreWitness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness
 from clussvc.service.workers.witness import WitnessManager
+from clussvc.system.http_server import Response
 from tests.adapters.quorum.stores.fake_store import FakeStore, error
 from tests.waiting import wait_until
 

@@ -2,9 +2,9 @@
 
 import pytest
 
+from clussvc.consensus.devices.stores.credentials import parse_credential
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness_url import parse_store_url
-from clussvc.quorum.devices.stores.credentials import parse_credential
 
 
 @pytest.mark.parametrize(

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.resource_manager.hooks.results import HostServer
-from clussvc.resources.sdk import apparmor
+from clussvc.plugin.sdk import apparmor
 from clussvc.resources.types.shares.preload import SYNCOPS_DIRECTORY
 from clussvc.setup.host_check import missing_rules
+from clussvc.state.hooks.results import HostServer
 
 DATA = apparmor.below(Path("/srv/a [b]/"), "{,**}", "file")
 RULES = [DATA, apparmor.below(Path("/srv/allowed"), "*", "file"), apparmor.OUTPUT_RULE]
@@ -45,7 +45,7 @@ def test_only_missing_rules_are_printed_with_their_file(policy, monkeypatch, pro
 def test_a_preloaded_library_needs_a_rule_if_it_is_installed(policy, monkeypatch):
     (policy / "profiles").write_text("served (enforce)\n")
     monkeypatch.setattr(apparmor, "_allows", lambda _, path, access: "m" not in access)
-    libraries = (SYNCOPS_DIRECTORY, "clussvc.native._not_installed")
+    libraries = (SYNCOPS_DIRECTORY, "clussvc.system.native._not_installed")
     server = HostServer(name="Served", programs=("/opt/served",), directories=("/srv",), libraries=libraries)
 
     remedy = missing_rules([server], Path("/run"))["/opt/served"]

@@ -19,10 +19,17 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView
 from clussvc.monitor.calls.replica_reporter import ReplicaReporter
-from clussvc.plugin.replication import CommitRule, Copies, Leadership, Observation, ReplicaConnection, ReplicaType
-from clussvc.replication.rules.acknowledgers import INVITATION_TIMEOUT_MS
-from clussvc.replication.sdk import keeper
-from clussvc.replication.sdk.switchover import SwitchoverLink
+from clussvc.plugin.replication import (
+    CommitRule,
+    Copies,
+    Leadership,
+    Observation,
+    ReplicaConnection,
+    ReplicaType,
+    keeper,
+)
+from clussvc.plugin.replication.switchover import SwitchoverLink
+from clussvc.state.replication.acknowledgers import INVITATION_TIMEOUT_MS
 
 NAMES = "ABCD"
 SEEDS = 5

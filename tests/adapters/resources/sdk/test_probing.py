@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.tree import RESOURCE_MARKER
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
-from clussvc.resources.sdk.probing import run_probes
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.probing import run_probes
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.application.generic_application import GenericApplication
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.system.process.tree import RESOURCE_MARKER
 
 HEALTH = "def is_alive(resource):\n    return resource.Mode == 'on'\nlooks_alive = is_alive\n"
 ONLINE = "def online(resource):\n    raise AssertionError('a probe starts nothing')\n"

@@ -9,11 +9,11 @@ import time
 from pathlib import Path
 from typing import ClassVar
 
-from clussvc.resources.sdk.validation import call_check, call_ready
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_check, call_ready
+from clussvc.plugin.types.base import ResourceType
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import ResourceTypeInfo
 
 ALIVE = "def is_alive(resource):\n    return True\nlooks_alive = is_alive\n"
 

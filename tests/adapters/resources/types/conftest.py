@@ -15,11 +15,11 @@ import pytest
 from clussvc.model.monitor_messages import CloseResource, ProviderSpec, TakeOffline, TerminateResource
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.validation import call_check
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.config_check import ConfigCheck, run_check
-from clussvc.service.resource_types.standalone_monitor import COMMAND, StandaloneMonitor
+from clussvc.plugin.monitor_link.standalone_monitor import COMMAND, StandaloneMonitor
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_check
+from clussvc.plugin.types.config_check import ConfigCheck, run_check
+from clussvc.plugin.types.type_info import complete_private
 from cluster_cli.lab.lab import Holder
 from tests.adapters.resources.conftest import SLOWNESS, DriverWithLog, spec
 from tests.programs import usable

@@ -4,8 +4,8 @@ import os
 import sys
 from pathlib import Path
 
-from clussvc.resources.sdk.server import ServerType
-from clussvc.resources.types.catalogue import BUILT_IN, built_in_type
+from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
+from clussvc.plugin.sdk.server import ServerType
 from clussvc.resources.types.postgresql import shared_disk
 from clussvc.service.monitor_main import main
 

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from clussvc.diagnostics.validate.host.needs import node_needs
-from clussvc.global_update.apply.resource_types import with_types
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ProviderSpec
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.setup.host_check import missing_rules
+from clussvc.state.apply.resource_types import with_types
 from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, rejected
 from tests.adapters.resources.types.container import test_container as containers
 from tests.adapters.resources.types.messaging import test_message_queuing as messaging

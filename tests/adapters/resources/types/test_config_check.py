@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
+from clussvc.plugin.types.config_check import ConfigCheck, has_checker, run_check
 from clussvc.resources.types.ocf.ocf_agent import OcfAgent
 from clussvc.resources.types.script.generic_script import GenericScript
 from tests.adapters.resources.types.ocf import test_ocf_agent

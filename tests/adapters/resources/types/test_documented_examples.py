@@ -10,8 +10,8 @@ import pytest
 
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.validation import call_check, call_ready
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_check, call_ready
 from tests.adapters.resources.conftest import Driver, spec
 from tests.ports import free_port
 

@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from cluster_cli.templates import SCRIPTS
+from clussvc.plugin.commands.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import FIRST, needs
 
 pytestmark = needs(**{"mkfs.xfs": "xfsprogs"})

@@ -16,9 +16,9 @@ from clussvc.model.monitor_messages import OpenResource, PropertyChanged, Resour
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.data.disk_protection import PROTECTION_KEY
 from clussvc.model.states import ResourceState
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import built_in_type
-from cluster_cli.templates import SCRIPTS
+from clussvc.plugin.commands.templates import SCRIPTS
+from clussvc.plugin.sdk.catalogue import built_in_type
+from clussvc.plugin.types.type_info import complete_private
 from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, needs, rejected
 from tests.adapters.resources.types.script.test_ready_scripts import script
 from tests.waiting import wait_until

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types import catalogue
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.sdk import catalogue
+from clussvc.plugin.types.base import ResourceType
+from clussvc.plugin.types.type_info import ResourceTypeInfo
 
 
 class Incomplete(ResourceType):

@@ -9,12 +9,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import WarningChanged
 from clussvc.resources.types.container import volumes
 from clussvc.resources.types.network.keytab import trusted_configuration
 from clussvc.resources.types.ocf import paf, positions
+from clussvc.system.guarded import GuardedPath, UnsafePathError
 from tests.adapters.resources.types.conftest import FIRST, needs, rejected
 
 USER = "games"

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.templates import SCRIPTS
 from clussvc.resources.types.script.generic_script import GenericScript
-from cluster_cli.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import needs, rejected
 from tests.programs import usable
 

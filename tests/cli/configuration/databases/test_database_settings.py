@@ -8,8 +8,8 @@ import pytest
 from clussvc.admin.server import AdminServer
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import ConfigCheck
-from clussvc.resource_manager.hooks.calls import NoAnswer
 from clussvc.service.queries.config_checks import check_on_node
+from clussvc.state.hooks.calls import NoAnswer
 from cluster_cli.main import execute
 from cluster_cli.routing import run_linux_style
 from tests.cli.fake_access import FakeAccess

@@ -5,8 +5,8 @@ import shlex
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import CreateFenceDevice, Overlap, ReportOverlaps
 from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.state.updates import CreateFenceDevice, Overlap, ReportOverlaps
 from tests.cli.fake_access import FakeAccess
 from tests.operations.harness import run_command
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.global_update.updates import SetResourceProperties
+from clussvc.state.updates import SetResourceProperties
 from tests.cli.configuration import test_restore
 from tests.unit.resource_manager.hooks.samples import findings
 

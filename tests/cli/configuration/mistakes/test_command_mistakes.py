@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.states import NodePhase
+from clussvc.plugin.commands.session import WaitState
 from cluster_cli.commands.administration.configuration import _started_groups
 from cluster_cli.commands.common import describe_pending
 from cluster_cli.commands.nodes import whole_cluster
-from cluster_cli.session import WaitState
 from tests.cli.syntax.test_linux_style import access, run
 
 __all__ = ["access", "run"]

@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.records import Author
+from clussvc.state.updates import SetClusterProperties
 from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 

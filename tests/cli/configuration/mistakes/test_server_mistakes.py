@@ -6,8 +6,8 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.resources.types.config_check import ConfigCheck, run_check
-from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
+from clussvc.plugin.types.config_check import ConfigCheck, run_check
+from clussvc.resources.types.nlb.network_load_balancing import NetworkLoadBalancing
 from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.global_update.updates import SetResourceProperties
+from clussvc.state.updates import SetResourceProperties
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 

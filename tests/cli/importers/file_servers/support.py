@@ -9,7 +9,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.file_server import FileServer
 from clussvc.resources.types.shares.file_share import FileShare

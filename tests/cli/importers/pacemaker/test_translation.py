@@ -6,9 +6,9 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.importers.pacemaker import translate
 from cluster_cli.lab.cluster import run_cli
-from cluster_cli.session import CommandFailed
 from tests.cli.fake_access import FakeAccess
 from tests.cli.importers.pacemaker.cibs import (
     ABC,

@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc.api.support.arguments import Assigned
+from clussvc.plugin.commands.lists import split_list
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.cluster_exe.spec import Argument, Invocation
 from cluster_cli.cluster_exe.syntax import FORMATS, SyntaxProblem, parse, usage
-from cluster_cli.inputs.lists import split_list
 
 
 def understood(line: str) -> Invocation:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.inputs import documents
-from cluster_cli.session import CommandFailed
 
 
 @pytest.mark.parametrize(

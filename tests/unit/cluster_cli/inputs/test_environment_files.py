@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster_cli.inputs.environment_files import parse_environment
+from clussvc.plugin.commands.environment_files import parse_environment
 
 
 @pytest.mark.parametrize(

@@ -2,8 +2,8 @@
 
 import pytest
 
+from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli.inputs.documents import from_bytes
-from cluster_cli.session import CommandFailed
 
 HEAD = "groups:\n G:\n  Resources:\n   R:\n    Parameters:\n     "
 FILES = {"a.env": 'A="${no"\n', "b.env": "A='x y'\nB=2\n", "./key": "${K}\r\n", "empty": "\n"}

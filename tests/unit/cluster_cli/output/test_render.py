@@ -6,9 +6,9 @@ import itertools
 
 import pytest
 
+from clussvc.plugin.commands.output import render, tables
+from clussvc.plugin.commands.session import CommandFailed, Session, WaitState, wait_limit
 from cluster_cli.main import exit_code
-from cluster_cli.output import render, tables
-from cluster_cli.session import CommandFailed, Session, WaitState, wait_limit
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,8 @@ import threading
 import pytest
 
 from clussvc.model.user_input.text import width
-from cluster_cli.output import overview, terminal
+from clussvc.plugin.commands.output import terminal
+from cluster_cli.output import overview
 from cluster_cli.verbs.progress import Progress
 
 

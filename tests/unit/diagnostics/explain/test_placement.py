@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.explain.placement import Explanation, explain_group
-from clussvc.global_update.instances import with_instances
-from clussvc.global_update.result import with_groups
 from clussvc.groups.reporting.what_if import ResourceFails, simulate
 from clussvc.model.config import Config, FailoverRequest, Move
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
+from clussvc.state.instances import with_instances
+from clussvc.state.result import with_groups
 from tests.unit.groups.samples import APP, N1, N3, NOW_MS, SQL, WEB, cluster, group, node, resource
 
 

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.compat.events import silences_in
 from clussvc.diagnostics.history.absences import describe_missing_nodes
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import outage_steps
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author
 from clussvc.model.reports import no_quorum
+from clussvc.model.sentences.events import silences_in
 from clussvc.model.service_log.lines import LogLine
 from clussvc.model.voting.missing_votes import describe_missing_votes
 from tests.unit.diagnostics.history.test_outages import BACK, POWER_LOSS, history

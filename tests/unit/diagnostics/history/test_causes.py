@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.diagnostics.history.causes import likely_cause
-from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.records import Author, HistoryEntry, Record, ValueChange
+from clussvc.state.object_values import PRIVATE
 
 FAILURES = {"failed": "port 5432 is taken", "exited": "process 7 (app) ended with exit status 1"}
 

@@ -6,11 +6,11 @@ import pytest
 
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
-from clussvc.global_update.updates import ReportInterfaces
-from clussvc.membership.connectivity import LinkStatus
-from clussvc.membership.interface_reports import InterfaceReporter
 from clussvc.model.config import Interface
 from clussvc.model.outages.network import CUT_OFF, ONE_PEER, RECONNECTED, with_delay
+from clussvc.quorum.membership.interface_reports import InterfaceReporter
+from clussvc.state.nodes.connectivity import LinkStatus
+from clussvc.state.updates import ReportInterfaces
 from tests.unit.diagnostics.history.test_outages import history
 from tests.unit.global_update.world import N1, N2, N3, three_nodes
 

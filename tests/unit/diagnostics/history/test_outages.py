@@ -5,16 +5,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.compat.resource_events import UNWANTED
 from clussvc.diagnostics.history.availability import availability
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
 from clussvc.diagnostics.history.patterns import diagnose
-from clussvc.global_update.undo_marks import undo_cause
 from clussvc.model.outages.node import STOPPED_EARLIER, with_times
 from clussvc.model.records import GAP, Author, HistoryEntry, Record
 from clussvc.model.reports import Severity
+from clussvc.model.sentences.resource_events import UNWANTED
 from clussvc.model.states import ResourceState
+from clussvc.state.undo_marks import undo_cause
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 RUNNING = [(1, "node.up", "A"), (1, "node.up", "B"), (10, "group.created", "WEB"), (10, "resource.online", "App")]

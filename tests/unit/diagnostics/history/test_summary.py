@@ -3,12 +3,12 @@
 import pytest
 
 from clussvc.admin.handlers.support.evidence import EvidenceCollector
-from clussvc.compat.reasons import EXCLUDED
 from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.past import describe_outage, preceding_changes
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.records import Author, HistoryEntry, Record, ValueChange
+from clussvc.model.sentences.reasons import EXCLUDED
+from clussvc.state.object_values import PRIVATE
 
 APP = {"kind": "resource", "object": "App"}
 MISSING = "can't open file '/opt/new/app.py'"

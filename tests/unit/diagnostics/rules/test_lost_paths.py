@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.updates import SetResourceWarning
 from clussvc.model.config import Config
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.quorum.device_access import QuorumAccess
+from clussvc.state.updates import SetResourceWarning
 from tests.unit.diagnostics.samples import after, healthy, report
 from tests.unit.groups.samples import N1, N2, SITE
 

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.admin.metrics.replication import replication_families
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.global_update.result import with_resources
-from clussvc.metrics.replication import replication_families
+from clussvc.state.result import with_resources
 from cluster_cli.output.overview import replication_of
 from tests.unit.diagnostics.samples import MEMBER, healthy, report
 from tests.unit.groups.test_promotion import world_of

@@ -13,9 +13,15 @@ from clussvc.diagnostics.explain.present import describe_group_problems
 from clussvc.diagnostics.resilience import Resilience
 from clussvc.diagnostics.status.report import group_report
 from clussvc.diagnostics.status.tolerance import tolerance
-from clussvc.global_update.apply.handlers import handle
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import (
+from clussvc.model.config import Config
+from clussvc.model.ids import GroupId
+from clussvc.model.problems import Health
+from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
+from clussvc.model.states import MoveCause, NodePhase, ResourceState
+from clussvc.model.view import PeerView
+from clussvc.state.apply.handlers import handle
+from clussvc.state.result import Accepted
+from clussvc.state.updates import (
     AssignGroup,
     ClearFailures,
     GroupReleased,
@@ -24,12 +30,6 @@ from clussvc.global_update.updates import (
     OfflineGroup,
     SetResourceWarning,
 )
-from clussvc.model.config import Config
-from clussvc.model.ids import GroupId
-from clussvc.model.problems import Health
-from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
-from clussvc.model.states import MoveCause, NodePhase, ResourceState
-from clussvc.model.view import PeerView
 from tests.unit.diagnostics.samples import ISOLATED, MEMBER, PORT_TAKEN, after, healthy, report, reported
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SITE, WEB, cluster, group, node, resource
 

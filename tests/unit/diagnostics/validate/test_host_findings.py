@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.diagnostics.validate.host.facts import OWN_UNIT, HostFacts, Needs, Unit
 from clussvc.diagnostics.validate.host.report import host_findings
 from clussvc.diagnostics.validate.host.system import boot_findings, requirement_findings, units_to_query
-from clussvc.resource_manager.hooks.results import HostServer
+from clussvc.state.hooks.results import HostServer
 
 
 def test_shared_findings_are_merged_and_none_is_a_failure():

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.validate.timing_findings import timing_findings
-from clussvc.membership.adaptive.stalls import tolerated_pause_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing, parse_profile
+from clussvc.quorum.membership.adaptive.stalls import tolerated_pause_ms
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = Node(id=1, name="N1", addresses=("192.0.2.1",), port=1, up=True)

@@ -6,8 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import (
+from clussvc.model.ids import GroupId, RequestId, ResourceId
+from clussvc.model.settings import FAILOVER_HISTORY_MAX, RECENT_REQUESTS_MAX
+from clussvc.model.states import MoveCause, NodeState, ResourceState
+from clussvc.quorum.membership.regroup import next_eviction
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import (
     AddDependency,
     AddPossibleOwner,
     AssignGroup,
@@ -47,10 +51,6 @@ from clussvc.global_update.updates import (
     SetVoter,
     StopNode,
 )
-from clussvc.membership.regroup import next_eviction
-from clussvc.model.ids import GroupId, RequestId, ResourceId
-from clussvc.model.settings import FAILOVER_HISTORY_MAX, RECENT_REQUESTS_MAX
-from clussvc.model.states import MoveCause, NodeState, ResourceState
 from tests.unit.global_update.world import (
     APP,
     CORE,

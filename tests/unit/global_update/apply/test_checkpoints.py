@@ -6,15 +6,15 @@ import base64
 
 import pytest
 
-from clussvc.global_update.apply import checkpoints
-from clussvc.global_update.apply.checkpoints import save_checkpoint, set_checkpoints
-from clussvc.global_update.apply.resources import delete_resource
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import DeleteResource, SaveCheckpoint, SetCheckpoints
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.reports import Report
-from clussvc.resource_manager.checkpoints import checkpoint_id, checkpoint_specs, size_limits
+from clussvc.state.apply import checkpoints
+from clussvc.state.apply.checkpoints import save_checkpoint, set_checkpoints
+from clussvc.state.apply.resources import delete_resource
+from clussvc.state.resources.checkpoints import checkpoint_id, checkpoint_specs, size_limits
+from clussvc.state.result import Accepted
+from clussvc.state.updates import DeleteResource, SaveCheckpoint, SetCheckpoints
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
 
 R = ResourceId("r")

@@ -6,15 +6,15 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.config import Group
+from clussvc.model.states import MoveCause
+from clussvc.state.updates import (
     ClearFailures,
     MoveGroup,
     RequestFailover,
     SetResourceProperties,
     Update,
 )
-from clussvc.model.config import Group
-from clussvc.model.states import MoveCause
 from tests.unit.global_update.apply.test_accepted_updates import world as world  # the fixture
 from tests.unit.global_update.world import APP, DISK, N2, SQL, World
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.apply.groups import QUOTED_LENGTH_MAX
-from clussvc.global_update.updates import SetGroupProperties
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
+from clussvc.state.apply.groups import QUOTED_LENGTH_MAX
+from clussvc.state.updates import SetGroupProperties
 from tests.unit.global_update.world import SQL, World, three_nodes
 
 Values = dict[str, PropertyValue | None]

@@ -6,7 +6,10 @@ from typing import Any
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.config import FenceDevice
+from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.settings import FENCE_DEVICES_MAX
+from clussvc.state.updates import (
     ClearQuarantine,
     ConfirmNodeDown,
     CreateFenceDevice,
@@ -23,9 +26,6 @@ from clussvc.global_update.updates import (
     SetVoter,
     Update,
 )
-from clussvc.model.config import FenceDevice
-from clussvc.model.ids import FenceDeviceId, NodeId
-from clussvc.model.settings import FENCE_DEVICES_MAX
 from tests.unit.global_update.world import N1, N2, N3, SQL, World, three_nodes
 
 IPMI = FenceDeviceId("ipmi")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.apply.quorum.forced_quorum import with_forced_quorum
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.voting.witness import Witness
+from clussvc.state.apply.quorum.forced_quorum import with_forced_quorum
 from tests.unit.groups.samples import cluster, node
 
 DISK = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="0" * 15 + "1", sectors=25_600, generation=3, hold_ms=5_000)

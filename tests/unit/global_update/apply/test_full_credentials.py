@@ -5,15 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.codec import decode_config, encode_config
-from clussvc.global_update.apply.credentials import certificates
-from clussvc.global_update.apply.credentials.api_tokens import API_TOKENS_MAX
-from clussvc.global_update.apply.credentials.certificates import CERTIFICATES_MAX, is_revoked
-from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.apply.handlers import handle
-from clussvc.global_update.updates import CreateApiToken, RecordCertificate, RevokeCertificate
 from clussvc.model.config import Certificate, Config
 from clussvc.model.security.api_tokens import ApiToken
+from clussvc.state.apply.credentials import certificates
+from clussvc.state.apply.credentials.api_tokens import API_TOKENS_MAX
+from clussvc.state.apply.credentials.certificates import CERTIFICATES_MAX, is_revoked
+from clussvc.state.apply.entry import config_after
+from clussvc.state.apply.handlers import handle
+from clussvc.state.updates import CreateApiToken, RecordCertificate, RevokeCertificate
+from clussvc.system.codec import decode_config, encode_config
 
 EMPTY = Config(cluster="c", name="C", level=4)
 BOB = RecordCertificate(name="bob", key="new", role="operator")

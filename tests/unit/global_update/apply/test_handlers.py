@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import get_args, get_type_hints
 
-from clussvc.global_update.apply.handlers import HANDLERS, TIMED_HANDLERS
-from clussvc.global_update.updates import Batch, CreateCluster, Update
+from clussvc.state.apply.handlers import HANDLERS, TIMED_HANDLERS
+from clussvc.state.updates import Batch, CreateCluster, Update
 
 
 def test_every_update_is_applied_by_the_function_that_takes_it():

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.apply.outages.interruptions import clear_interruptions, report_interruption
-from clussvc.global_update.updates import ReportInterruption
 from clussvc.groups.stability import expired_series, unstable_nodes
 from clussvc.model.config import Config, Node
 from clussvc.model.outages.interruptions import INTERRUPTIONS_MAX, SERIES_GAP_MS, Interruption, InterruptionKind
 from clussvc.model.reports import Report
+from clussvc.state.apply.outages.interruptions import clear_interruptions, report_interruption
+from clussvc.state.updates import ReportInterruption
 
 NODES = {key: Node(id=key, name=f"n{key}", addresses=(), port=1, up=True) for key in (1, 2, 3)}
 STABLE = Config(cluster="c", name="C", level=4, nodes=NODES)

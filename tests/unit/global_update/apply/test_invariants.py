@@ -13,11 +13,27 @@ from dataclasses import replace
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.apply.entry import Applied, apply
-from clussvc.global_update.expectations import digest_of
-from clussvc.global_update.instances import with_instances
-from clussvc.global_update.recent_requests import recent_refusal
-from clussvc.global_update.updates import (
+from clussvc.model.config import PING_TARGETS, Config, Interface
+from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.operations import Lock, Operation, Progress
+from clussvc.model.outages.interruptions import Interruption
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.model.records import NOBODY, Author, Record
+from clussvc.model.reports import Report
+from clussvc.model.resources.deployments import Revision, RolloutMark
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.security.api_tokens import ApiToken
+from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT_REQUESTS_MAX
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.apply.entry import Applied, apply
+from clussvc.state.expectations import digest_of
+from clussvc.state.instances import with_instances
+from clussvc.state.recent_requests import recent_refusal
+from clussvc.state.resources.checkpoints import checkpoint_id
+from clussvc.state.resources.dependency import graph_of
+from clussvc.state.updates import (
     AddDependency,
     AddJoinToken,
     AddPossibleOwner,
@@ -139,22 +155,6 @@ from clussvc.global_update.updates import (
     Update,
     WithholdGroups,
 )
-from clussvc.model.config import PING_TARGETS, Config, Interface
-from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.operations import Lock, Operation, Progress
-from clussvc.model.outages.interruptions import Interruption
-from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.model.records import NOBODY, Author, Record
-from clussvc.model.reports import Report
-from clussvc.model.resources.deployments import Revision, RolloutMark
-from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
-from clussvc.model.security.api_tokens import ApiToken
-from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT_REQUESTS_MAX
-from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resource_manager.checkpoints import checkpoint_id
-from clussvc.resource_manager.dependency import graph_of
 from tests.unit.global_update.world import CORE, SECRET, SQL, WEB, parallel_nodes, resource, three_nodes
 
 BASE = three_nodes().do(resource(ResourceId("r4"), SQL), resource(ResourceId("r5"), SQL)).config

@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 
-from clussvc.global_update.apply.entry import Applied
-from clussvc.global_update.apply.network.networks import PING_TARGETS_MAX
-from clussvc.global_update.updates import (
+from clussvc.model.config import PING_TARGETS, Config, Interface, Network
+from clussvc.model.ids import NetworkId, NodeId
+from clussvc.state.apply.entry import Applied
+from clussvc.state.apply.network.networks import PING_TARGETS_MAX
+from clussvc.state.updates import (
     AddJoinToken,
     AdmitNode,
     NodeDown,
@@ -19,8 +21,6 @@ from clussvc.global_update.updates import (
     SetNetworkPriorities,
     SetNetworkProperties,
 )
-from clussvc.model.config import PING_TARGETS, Config, Interface, Network
-from clussvc.model.ids import NetworkId, NodeId
 from tests.unit.global_update.world import N1, N2, N3, SECRET, World, three_nodes
 
 FIRST, SECOND = NetworkId("network-1"), NetworkId("network-2")

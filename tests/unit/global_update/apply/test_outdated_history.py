@@ -6,13 +6,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.codec import decode_config, encode_config
 from clussvc.consensus.state_machine import ReplicatedState
-from clussvc.global_update.apply.quorum.forced_quorum import with_forced_quorum
-from clussvc.global_update.apply.replicas.outdated_history import TIMELINE_LEAP, with_report
-from clussvc.global_update.updates import ForcePrimary
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.states import ResourceState
+from clussvc.state.apply.quorum.forced_quorum import with_forced_quorum
+from clussvc.state.apply.replicas.outdated_history import TIMELINE_LEAP, with_report
+from clussvc.state.updates import ForcePrimary
+from clussvc.system.codec import decode_config, encode_config
 from tests.unit.global_update.apply.test_sync_set import world  # noqa: F401  # noqa: F401
 from tests.unit.global_update.apply.test_wal_position import (  # noqa: F401
     AT,

@@ -6,9 +6,13 @@ from typing import Any
 
 import pytest
 
-from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
-from clussvc.global_update.secret_values import shown_private
-from clussvc.global_update.updates import (
+from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.properties import PROPERTIES, common_values
+from clussvc.model.settings import GROUPS_MAX
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.constraints.dependencies import REFERENCE_PROPERTIES
+from clussvc.state.secret_values import shown_private
+from clussvc.state.updates import (
     AddDependency,
     AddPossibleOwner,
     AssignGroup,
@@ -33,10 +37,6 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
     Update,
 )
-from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.properties import PROPERTIES, common_values
-from clussvc.model.settings import GROUPS_MAX
-from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.global_update.world import (
     APP,
     CORE,

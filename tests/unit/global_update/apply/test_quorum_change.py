@@ -6,11 +6,16 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.apply.members import set_voter
-from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import (
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
+from clussvc.model.reports import Report
+from clussvc.model.settings import LAN, disk_timing
+from clussvc.state.apply.entry import apply
+from clussvc.state.apply.members import set_voter
+from clussvc.state.apply.quorum.change import check_quorum, set_quorum
+from clussvc.state.result import Accepted
+from clussvc.state.updates import (
     Batch,
     NodeDown,
     NodeSettled,
@@ -22,11 +27,6 @@ from clussvc.global_update.updates import (
     SetVoter,
     Update,
 )
-from clussvc.model.config import Config
-from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
-from clussvc.model.reports import Report
-from clussvc.model.settings import LAN, disk_timing
 from tests.unit.groups.samples import cluster, node
 
 ALONE = cluster(node(1))

@@ -7,7 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.updates import (
     AddDependency,
     AddJoinToken,
     AddPossibleOwner,
@@ -51,8 +53,6 @@ from clussvc.global_update.updates import (
     StopNode,
     Update,
 )
-from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.global_update.world import (
     APP,
     CORE,

@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.result import with_groups, with_node, with_resources
-from clussvc.global_update.updates import ConfirmNodeDown, EvictNode, NodeUp
-from clussvc.membership.regroup import next_eviction
 from clussvc.model.ids import NODE_ID_MAX, NodeId
 from clussvc.model.properties import NODE_PROPERTIES
+from clussvc.quorum.membership.regroup import next_eviction
+from clussvc.state.result import with_groups, with_node, with_resources
+from clussvc.state.updates import ConfirmNodeDown, EvictNode, NodeUp
 from tests.unit.global_update.apply.test_fencing import IPMI, create
 from tests.unit.global_update.apply.test_refusals import ADMIT, TOKEN
 from tests.unit.global_update.world import N1, N2, N3, SQL, three_nodes

@@ -6,8 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.codec import config_digest, decode_config, encode_config
-from clussvc.global_update.updates import (
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
+from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
+from clussvc.model.states import MoveCause
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.state.resources.known_types import find_type
+from clussvc.state.updates import (
     AddDependency,
     AssignGroup,
     CreateGroup,
@@ -20,12 +25,7 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
     SetTypeProperties,
 )
-from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.placement import choose_target
-from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
-from clussvc.model.states import MoveCause
-from clussvc.resource_manager.known_types import find_type
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.system.codec import config_digest, decode_config, encode_config
 from tests.unit.global_update.world import APP, CREATE_CLUSTER, DISK, N1, N2, SQL, WEB, World, join
 
 BUILT_IN = built_in_declarations()

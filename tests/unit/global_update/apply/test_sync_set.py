@@ -7,8 +7,14 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.checks.constraints import move_refusal
-from clussvc.codec import decode_config, encode_config
-from clussvc.global_update.updates import (
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
+from clussvc.groups.resources.sync_set_proposals import SyncSetProposals
+from clussvc.model.ids import RequestId
+from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.updates import (
     AssignGroup,
     CreateGroup,
     CreateResource,
@@ -21,13 +27,7 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetSyncSet,
 )
-from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.placement import choose_target
-from clussvc.model.ids import RequestId
-from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
-from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
-from clussvc.model.states import MoveCause, ResourceState
-from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
+from clussvc.system.codec import decode_config, encode_config
 from tests.unit.global_update.apply.test_resource_types import newest, refused
 from tests.unit.global_update.world import (
     APP,

@@ -6,18 +6,18 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.cluster import set_cluster_properties
-from clussvc.global_update.object_values import values_of
-from clussvc.global_update.updates import (
+from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
+from clussvc.model.settings import LEASE_MS_RANGE, timing_for_lease
+from clussvc.state.apply.cluster import set_cluster_properties
+from clussvc.state.nodes.lease_policy import lease_floor
+from clussvc.state.object_values import values_of
+from clussvc.state.updates import (
     CloseWitness,
     OpenWitness,
     ReportLeaseNeed,
     SetClusterProperties,
     SetWitness,
 )
-from clussvc.membership.adaptive.policy import lease_floor
-from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
-from clussvc.model.settings import LEASE_MS_RANGE, timing_for_lease
 from tests.unit.global_update.world import CREATE_CLUSTER, N1, N2, N3, World, join, three_nodes
 
 

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.codec import decode_config, encode_config
-from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.states import ResourceState
+from clussvc.state.result import with_groups, with_resources
+from clussvc.state.updates import ForcePrimary, ReportReplicaStatus
+from clussvc.system.codec import decode_config, encode_config
 from tests.unit.global_update.apply.test_sync_set import code, released, sync_set_update, world  # noqa: F401
 from tests.unit.global_update.world import APP, N1, N2, N3, SQL
 

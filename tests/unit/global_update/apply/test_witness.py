@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import (
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import QuorumKind
+from clussvc.model.reports import Report
+from clussvc.state.updates import (
     CloseWitness,
     DropVote,
     OpenWitness,
@@ -12,10 +16,6 @@ from clussvc.global_update.updates import (
     SetVoter,
     SetWitness,
 )
-from clussvc.model.config import Config
-from clussvc.model.ids import NodeId
-from clussvc.model.quorum import QuorumKind
-from clussvc.model.reports import Report
 from tests.unit.global_update.world import World, three_nodes
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import CreateGroup, CreateResource, SetGroupProperties, SetResourceProperties
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.state.updates import CreateGroup, CreateResource, SetGroupProperties, SetResourceProperties
 from tests.unit.global_update.world import World, three_nodes
 
 VIP, FARM = ResourceId("vip"), ResourceId("farm")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.global_update.updates import CreateGroup, CreateResource
+from clussvc.state.updates import CreateGroup, CreateResource
 from tests.unit.global_update.apply.test_resource_types import newest
 from tests.unit.global_update.world import APP, DISK, SQL, WEB
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.updates import DeleteGroup, DeleteResource, OfflineGroup
 from clussvc.groups.owner.group_changes import update_groups
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
+from clussvc.state.updates import DeleteGroup, DeleteResource, OfflineGroup
 from tests.simulation.world import World
 
 

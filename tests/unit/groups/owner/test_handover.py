@@ -1,7 +1,7 @@
 """The order in which a shutdown of the cluster stops a replicated service."""
 
-from clussvc.global_update.updates import GroupReleased, StopNode
 from clussvc.groups.owner.handover import outlasts_primary, shutdown_moves
+from clussvc.state.updates import GroupReleased, StopNode
 from tests.unit.groups.test_promotion import world_of
 
 

@@ -5,7 +5,7 @@ import pytest
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.alternatives import IDLE_DETAIL
+from clussvc.state.resources.alternatives import IDLE_DETAIL
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 
 NO_SUBNET = "online failed: no network interface of this node has an address in the subnet of 192.0.2.1"

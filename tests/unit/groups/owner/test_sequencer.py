@@ -12,13 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc.groups.owner.sequencer import Sequencer, Step
+from clussvc.groups.resources.restart_policy import RestartBackoff
+from clussvc.groups.resources.state_machine import TERMINATE_RETRY_MS
 from clussvc.model.config import FailoverRequest, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
-from clussvc.resource_manager.restart_policy import RestartBackoff
-from clussvc.resource_manager.state_machine import TERMINATE_RETRY_MS
-from clussvc.resources.types.catalogue import built_in_type
+from clussvc.plugin.sdk.catalogue import built_in_type
 
 SQL, N1, N2 = GroupId("sql"), NodeId(1), NodeId(2)
 EPOCH = 7

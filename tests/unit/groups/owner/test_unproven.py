@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.updates import ResourcesStable, SetResourceProperties
 from clussvc.groups.owner.unproven import CHANGED_ONLINE_MS
+from clussvc.groups.resources.state_machine import STABLE_AFTER_MS
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.state_machine import STABLE_AFTER_MS
+from clussvc.state.updates import ResourcesStable, SetResourceProperties
 from tests.unit.global_update.world import APP, SQL, resource, three_nodes
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 

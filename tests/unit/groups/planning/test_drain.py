@@ -5,16 +5,16 @@ from __future__ import annotations
 import itertools
 from dataclasses import replace
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.instances import with_instances
-from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import GroupReleased, MoveGroup, Proposal
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.progress import Operation, Stage, of_node
 from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.ids import RequestId
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.apply.entry import apply
+from clussvc.state.instances import with_instances
+from clussvc.state.result import with_resources
+from clussvc.state.updates import GroupReleased, MoveGroup, Proposal
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL, cluster, group, resource
 
 NUMBERS = itertools.count(1)

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.resilience import tolerates_failure
-from clussvc.global_update.updates import ConfirmNodeDown, DenyFailover, MoveGroup, SetMaintenanceMode
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import FailoverRequest
 from clussvc.model.states import MoveCause
+from clussvc.state.updates import ConfirmNodeDown, DenyFailover, MoveGroup, SetMaintenanceMode
 from tests.unit.groups.planning.test_drain import CLUSTER, made
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL
 

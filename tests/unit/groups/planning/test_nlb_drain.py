@@ -8,8 +8,6 @@ import pytest
 
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.handlers.base import Refused
-from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.instances import with_instances
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.model.config import PARALLEL_TYPE, Config, Move, Resource
 from clussvc.model.ids import ResourceId
@@ -18,6 +16,8 @@ from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.balancers import unready_reason
 from clussvc.nlb.config.properties import TYPE_NAME
+from clussvc.state.apply.entry import config_after
+from clussvc.state.instances import with_instances
 from tests.unit.groups.owner.test_sequencer import SQL, Bench
 from tests.unit.groups.planning.test_drain import made
 from tests.unit.groups.samples import N1, N2, N3, cluster, group, resource

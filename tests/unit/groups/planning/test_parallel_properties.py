@@ -5,12 +5,12 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.instances import with_instances
-from clussvc.global_update.updates import MoveGroup, NodeDown, NodeUp, RequestFailover, SetGroupProperties
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.instances import with_instances
+from clussvc.state.updates import MoveGroup, NodeDown, NodeUp, RequestFailover, SetGroupProperties
 from tests.unit.groups.planning.test_planner_properties import EVENTS, NODES, ON_NETWORK, Log, happen, release, settle
 from tests.unit.groups.samples import NOW_MS, SITE, WEB, cluster, group, node, resource
 

@@ -8,8 +8,15 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import (
+from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import rejection
+from clussvc.groups.planning.planner import PlannedUpdate, plan
+from clussvc.model.config import Config, FailoverRequest, Group, Interface, Move, Node, Resource
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.state.apply.entry import apply
+from clussvc.state.updates import (
     AssignGroup,
     DenyFailover,
     GroupReleased,
@@ -25,13 +32,6 @@ from clussvc.global_update.updates import (
     StopNode,
     Update,
 )
-from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
-from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.placement import rejection
-from clussvc.groups.planning.planner import PlannedUpdate, plan
-from clussvc.model.config import Config, FailoverRequest, Group, Interface, Move, Node, Resource
-from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.groups.samples import NOW_MS, cluster, group, node, resource
 
 NODES, GROUPS = 4, 4

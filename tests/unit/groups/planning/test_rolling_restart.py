@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.result import with_resources
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import ResourceState
+from clussvc.state.result import with_resources
 from tests.unit.groups.test_promotion import world_of
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.global_update.updates import AssignGroup, MoveGroup
 from clussvc.groups.planning.planner import Plan, plan
 from clussvc.model.config import Config, Move
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause
+from clussvc.state.updates import AssignGroup, MoveGroup
 from tests.unit.groups.samples import N1, N2, N3, SQL, cluster, group, node, resource
 
 DEAF = "NODE2 cannot follow the log"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.compat.suspension_failures import is_lasting_obstacle
-from clussvc.membership.adaptive.delays import Delay
-from clussvc.membership.adaptive.meter import DelayMeter
-from clussvc.membership.adaptive.policy import LeaseNeed
+from clussvc.model.sentences.suspension_failures import is_lasting_obstacle
+from clussvc.quorum.membership.adaptive.delays import Delay
+from clussvc.quorum.membership.adaptive.meter import DelayMeter
+from clussvc.state.nodes.lease_policy import LeaseNeed
 
 QUIET_MS = 300_000
 HOUR_MS = 3_600_000

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.membership.adaptive.stalls import Stall, StallLog, describe_stall
 from clussvc.model.settings import LAN, auto_timing
+from clussvc.quorum.membership.adaptive.stalls import Stall, StallLog, describe_stall
 
 
 def test_reports_are_limited_but_a_much_longer_stall_gets_through():

@@ -7,8 +7,8 @@ import pytest
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.nlb.config.properties import claimed_addresses, properties_digest, read_properties, team_id
 from clussvc.nlb.control import AdminState, HostAdminState, RuleAdminState
-from clussvc.resources.type_info import check_private, complete_private
-from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
+from clussvc.plugin.types.type_info import check_private, complete_private
+from clussvc.resources.types.nlb.network_load_balancing import NetworkLoadBalancing
 
 INFO = NetworkLoadBalancing.info
 

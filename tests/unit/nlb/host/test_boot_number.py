@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from clussvc.nlb.host.boot_number import next_boot_number
+from clussvc.resources.types.nlb.host.boot_number import next_boot_number
 
 HOUR_NS = 3_600_000_000_000
 

@@ -19,15 +19,15 @@ from structlog.testing import capture_logs
 
 from clussvc.admin.client import connect
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import ReportStates, ResourceStatus
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import with_profile
-from clussvc.nlb.host import control_socket
-from clussvc.nlb.host.main import HostProcess
-from clussvc.nlb.host.manager import NlbHostManager, _HostConnection, facts_of, local_nlb_resources
+from clussvc.resources.types.nlb.host import control_socket
+from clussvc.resources.types.nlb.host.main import HostProcess
+from clussvc.resources.types.nlb.host.manager import NlbHostManager, _HostConnection, facts_of, local_nlb_resources
+from clussvc.state.updates import ReportStates, ResourceStatus
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
 

@@ -10,9 +10,9 @@ from typing import Any
 
 from clussvc.model.ids import HostId, ResourceId
 from clussvc.nlb.config.port_rule import PortRule
-from clussvc.nlb.host import control_socket
-from clussvc.nlb.host.team import POLL_INTERVAL_MS, SILENCE_MS, TeamMember, read_table, write_table
 from clussvc.nlb.protocol.messages import OwnershipTable, RuleState, SlotTable
+from clussvc.resources.types.nlb.host import control_socket
+from clussvc.resources.types.nlb.host.team import POLL_INTERVAL_MS, SILENCE_MS, TeamMember, read_table, write_table
 
 TABLE = OwnershipTable(
     number=7,

@@ -6,8 +6,8 @@ import itertools
 
 import pytest
 
-from clussvc.resource_manager.cloud.provider import Fault, ProviderError, Reading, Write
-from clussvc.resource_manager.cloud.rules import Attempt, Verdict, Watch, attempt, check_soon, judge
+from clussvc.resources.types.network.cloud.provider import Fault, ProviderError, Reading, Write
+from clussvc.resources.types.network.cloud.rules import Attempt, Verdict, Watch, attempt, check_soon, judge
 
 HERE, TAKEN = Attempt(), Attempt(found="it pointed to B")
 SILENT = Attempt(fault=Fault.UNAVAILABLE, error="no answer")

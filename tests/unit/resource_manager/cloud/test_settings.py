@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.resource_manager.cloud.settings import check_cloud_settings
+from clussvc.resources.types.network.cloud.settings import check_cloud_settings
 
 ROUTE = {"Address": "192.168.9.1", "Provider": "aws-route", "Region": "eu-central-1", "RouteTables": ("rtb-0123abcd",)}
 

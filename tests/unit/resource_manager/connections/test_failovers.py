@@ -7,10 +7,10 @@ from ipaddress import ip_address
 
 import pytest
 
-from clussvc.resource_manager.connections import tracker as rules
-from clussvc.resource_manager.connections.replication import ACCEPTED, MESSAGE_BYTES, REFUSED, ReceivedLists, messages
-from clussvc.resource_manager.connections.table import BUCKETS, Table
-from clussvc.resource_manager.connections.tracker import Offer, TrackedAddress, Tracker
+from clussvc.groups.connections import tracker as rules
+from clussvc.groups.connections.replication import ACCEPTED, MESSAGE_BYTES, REFUSED, ReceivedLists, messages
+from clussvc.groups.connections.table import BUCKETS, Table
+from clussvc.groups.connections.tracker import Offer, TrackedAddress, Tracker
 
 ADDRESS = ip_address("192.0.2.50")
 FIRST = TrackedAddress(

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.groups.connections.replication import ACCEPTED, messages
+from clussvc.groups.connections.table import Table
+from clussvc.groups.connections.tracker import SERVER_WAIT_MS, Offer
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.connections.replication import ACCEPTED, messages
-from clussvc.resource_manager.connections.table import Table
-from clussvc.resource_manager.connections.tracker import SERVER_WAIT_MS, Offer
 from clussvc.service.connections import worker
 from tests.unit.groups.samples import N1, N2, cluster, group, resource
 

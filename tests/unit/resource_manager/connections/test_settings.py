@@ -3,13 +3,13 @@
 from dataclasses import replace
 from ipaddress import ip_address
 
-from clussvc.global_update.apply.resource_types import with_types
 from clussvc.groups.tracked_addresses import tracked_addresses
 from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.states import ResourceState
-from clussvc.resource_manager.mistakes import mistakes_of
-from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.resources.types.network.ipv6_address import IPv6Address
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import N1, N2, cluster, group, resource
 
 VALUES = {"Address": "192.0.2.50", "SubnetMask": "24", "ResetConnections": 1}

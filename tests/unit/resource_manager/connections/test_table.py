@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.resource_manager.connections.table import Table
+from clussvc.groups.connections.table import Table
 
 entries = st.sets(st.integers(0, 2_000).map(lambda number: number.to_bytes(8)), max_size=60)
 

@@ -1,10 +1,10 @@
 """Test helpers that call the hooks of built-in types."""
 
 from clussvc.diagnostics.validate.resource_findings import verdict_findings
-from clussvc.global_update.apply.resource_types import with_types
-from clussvc.resource_manager.hooks.calls import HookCall
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
-from clussvc.resources.types.hook_runner import run_hook
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.hook_runner import run_hook
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.hooks.calls import HookCall
 
 
 def call_hook(config, call):

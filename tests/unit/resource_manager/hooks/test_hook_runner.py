@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.apply.resource_types import with_types
+from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.plugin.sdk.hook_runner import run_hook
 from clussvc.plugin.types import ResourceType, Verdict
-from clussvc.resource_manager.hooks.calls import HookCall, visible_part
-from clussvc.resources.types.catalogue import built_in_declarations
-from clussvc.resources.types.hook_runner import run_hook
+from clussvc.state.apply.resource_types import with_types
+from clussvc.state.hooks.calls import HookCall, visible_part
 from tests.unit.global_update.apply.test_resource_types import MARKER
 from tests.unit.groups.samples import cluster, group, resource
 

@@ -5,7 +5,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from clussvc.resources.sdk.cron import CronSchedule
+from clussvc.plugin.sdk.cron import CronSchedule
 
 
 @pytest.mark.parametrize(

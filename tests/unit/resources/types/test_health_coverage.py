@@ -2,10 +2,10 @@
 
 import pytest
 
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import BUILT_IN, built_in_type
+from clussvc.plugin.commands.templates import SCRIPTS
+from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
+from clussvc.plugin.types.base import ResourceType
 from clussvc.resources.types.script.loader import load_script
-from cluster_cli.templates import SCRIPTS
 from tests.adapters.resources.types.test_health_contract import LIMITED
 
 DECLARE_AN_ENDPOINT = (

@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from clussvc.resources.types.catalogue import BUILT_IN, built_in_type
-from cluster_cli.templates import SCRIPTS
+from clussvc.plugin.commands.templates import SCRIPTS
+from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
 from tests.adapters.resources.types.paths.cases import CASES
 
 WITHOUT_USER = (

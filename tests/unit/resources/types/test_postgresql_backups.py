@@ -5,10 +5,10 @@ from datetime import UTC, datetime
 
 import pytest
 
+from clussvc.api.engine.cluster import Failed
 from clussvc.model.errors import ClusterError
-from clussvc.operations.cluster import Failed
-from clussvc.replication.backup_schedule import LastBackups, due_times
-from clussvc.replication.operations.repository import utc_time
+from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times
+from clussvc.plugin.replica_admin.operations.repository import utc_time
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Backup, Catalog, History
 from clussvc.resources.types.postgresql.backup.recovery_plan import Target, plan_recovery
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker

@@ -9,7 +9,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveMark, ArchiveSpool
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -20,6 +19,7 @@ from clussvc.resources.types.postgresql.server.conf_files import read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, record_origin
 from clussvc.resources.types.postgresql.server.worker import LocalServer
+from clussvc.system.guarded import GuardedPath
 
 SIZE = 1 << 20
 

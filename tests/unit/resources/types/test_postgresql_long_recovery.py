@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Copies
+from clussvc.plugin.types.base import Copies
 from clussvc.resources.types.postgresql import primary
 from clussvc.resources.types.postgresql.server import recovery
 

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration import pg_upgrade, prerequisites, relocation
 from clussvc.resources.types.postgresql.migration.config_import import ImportedConfig
 from clussvc.resources.types.postgresql.server.conf_files import read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.guarded import GuardedPath
 
 USER = pwd.getpwuid(os.getuid()).pw_name
 

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.groups.resources.state_machine import DETAIL_LENGTH_MAX, shortened
 from clussvc.model.errors import ClusterError
-from clussvc.resource_manager.state_machine import DETAIL_LENGTH_MAX, shortened
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.migration.catalog import _collect
 from clussvc.resources.types.postgresql.replication.slots import parse_slots

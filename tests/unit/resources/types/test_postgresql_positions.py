@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.timelines import (
@@ -16,6 +15,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     remove_abandoned_segments,
     remove_unused_placeholders,
 )
+from clussvc.system.guarded import GuardedPath
 
 SECOND = "1\t0/100\tno recovery target specified\n"
 FOURTH = f"{SECOND}\n2\t0/200\tno recovery target specified\n"

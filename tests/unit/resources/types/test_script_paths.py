@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands.templates import SCRIPTS
 from clussvc.resources.types.script.loader import load_script, read_script
-from cluster_cli.templates import SCRIPTS
 
 PACKAGE = "/usr/lib/clussvc/0.2.0-1/lib/python3.11/site-packages/resource_scripts"
 PIP = "/opt/clussvc/lib/python3.9/site-packages/resource_scripts"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.container.container import Container
 from clussvc.resources.types.messaging.upgrades import disabled_flags, upgrade_problems
 from clussvc.resources.types.postgresql.backup import pgbackrest

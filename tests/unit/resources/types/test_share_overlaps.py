@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.result import with_resources
+from clussvc.state.result import with_resources
 from tests.unit.diagnostics.samples import healthy
 from tests.unit.resource_manager.hooks.samples import findings
 

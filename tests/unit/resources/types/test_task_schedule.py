@@ -4,10 +4,10 @@ from datetime import datetime
 
 import pytest
 
-from clussvc.linux.host.time_zone import local_zone_name
 from clussvc.model.programs.task_runs import RUNS, RUNS_MAX, Outcome, TaskRecord, TaskRun
 from clussvc.resources.types.application.settings import problems_in
 from clussvc.resources.types.task.schedule import due_ms, with_schedule
+from clussvc.system.host.time_zone import local_zone_name
 
 
 def at(day, hour):

@@ -19,7 +19,7 @@ from typing import Any, Final, TypeVar
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from clussvc.operations.typed_state import from_json
+from clussvc.api.engine.typed_state import from_json
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError
 from clussvc.resources.types.mariadb.server.layout import sync_path

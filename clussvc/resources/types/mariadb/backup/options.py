@@ -15,7 +15,7 @@ from clussvc.model.resources.backup_options import (
 )
 from clussvc.model.suggestions import advice
 from clussvc.plugin.types import Change, Verdict
-from clussvc.replication.rules.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
+from clussvc.state.replication.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
 
 PATH: Final = "repo1-path"
 RETENTION: Final = "repo1-retention-full"

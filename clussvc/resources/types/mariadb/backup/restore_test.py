@@ -6,10 +6,10 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc.model.resources.data.restore_tests import RESTORE_TEST_PROPERTIES, Record, time_text
+from clussvc.model.resources.data.restore_tests import concerns_only_tests as concerns_only_tests
 from clussvc.plugin.jobs import ClusterError, Job
-from clussvc.replication.restore_tests.contract import Restored, RestoreTest, RestoreTestable, restore_test_problems
-from clussvc.replication.restore_tests.values import RESTORE_TEST_PROPERTIES, Record, time_text
-from clussvc.replication.restore_tests.values import concerns_only_tests as concerns_only_tests
+from clussvc.plugin.replication.restore_test import Restored, RestoreTest, RestoreTestable, restore_test_problems
 from clussvc.resources.types.mariadb.backup.client import BackupTool
 from clussvc.resources.types.mariadb.backup.options import Options, is_configured
 

@@ -8,19 +8,19 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-from clussvc.linux.syscalls import boottime_s
+from clussvc.model.resources.data.restore_tests import RECORD, Record
+from clussvc.plugin.metrics import publish
 from clussvc.plugin.paths import GuardedPath
+from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times, schedule_problems
 from clussvc.plugin.types import PropertyInfo, Resource
-from clussvc.replication.backup_schedule import LastBackups, due_times, schedule_problems
-from clussvc.replication.restore_tests.values import RECORD, Record
-from clussvc.resources.sdk.figures import publish
-from clussvc.resources.types.base import update_warning
+from clussvc.plugin.types.base import update_warning
 from clussvc.resources.types.mariadb.backup import options
 from clussvc.resources.types.mariadb.backup.client import BackupTool
 from clussvc.resources.types.mariadb.backup.log_retention import LogRetention
 from clussvc.resources.types.mariadb.backup.task import RETRY_S, Task
 from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica
 from clussvc.resources.types.mariadb.server.layout import Layout
+from clussvc.system.syscalls import boottime_s
 
 POLL_INTERVAL_S: Final = 1.0
 RETRY_MAX_S: Final = 3_600.0

@@ -22,17 +22,17 @@ from clussvc.plugin.commands import (
     query,
     together,
 )
-from clussvc.replication.commands import backups as shared
-from clussvc.replication.commands import data as replica_data
-from clussvc.replication.commands import procedure
-from clussvc.replication.commands import status as replica_status
-from clussvc.replication.commands.backups import as_arguments
-from clussvc.replication.operations.repository import BACKUP_TYPES, other_repository
+from clussvc.plugin.commands.output import databases
+from clussvc.plugin.replica_admin.commands import backups as shared
+from clussvc.plugin.replica_admin.commands import data as replica_data
+from clussvc.plugin.replica_admin.commands import procedure
+from clussvc.plugin.replica_admin.commands import status as replica_status
+from clussvc.plugin.replica_admin.commands.backups import as_arguments
+from clussvc.plugin.replica_admin.operations.repository import BACKUP_TYPES, other_repository
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations.database import Database
 from clussvc.resources.types.mariadb.operations.restore import target_of
 from cluster_cli.commands.properties import SECRET_FILE
-from cluster_cli.output import databases
 
 repository_options = together(
     option("--repository", kinds.Word("path"), "A directory that all nodes mount."),

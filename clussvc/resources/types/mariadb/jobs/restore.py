@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from clussvc.plugin.jobs import ClusterError, Job, job
 from clussvc.plugin.paths import GuardedPath
-from clussvc.replication.sdk.kept_data import kept_path, list_kept, set_aside
+from clussvc.plugin.replication.kept_data import kept_path, list_kept, set_aside
 from clussvc.resources.types.mariadb.jobs.backup import tool_for
 from clussvc.resources.types.mariadb.server import programs, settings
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path

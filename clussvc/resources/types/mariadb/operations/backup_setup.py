@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc.model.resources.data.restore_tests import default_restore_tests
 from clussvc.plugin.operations import Kind, Plan, Planner, Run, Step, api
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.database import backup_node
-from clussvc.replication.operations.replica_set import failure
-from clussvc.replication.operations.reports import dismissing, set_outcome
-from clussvc.replication.operations.repository import (
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.database import backup_node
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.reports import dismissing, set_outcome
+from clussvc.plugin.replica_admin.operations.repository import (
     finished_backup,
     location_of,
     repository_changes,
     require_encryption_choice,
 )
-from clussvc.replication.restore_tests.values import default_restore_tests
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations.database import Database
 from clussvc.resources.types.mariadb.values import REPLICA_TYPE

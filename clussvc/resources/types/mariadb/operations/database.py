@@ -8,11 +8,11 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.jobs import await_job, job_id_of
 from clussvc.api.requests import Plain, Query
-from clussvc.operations.jobs import await_job, job_id_of
 from clussvc.plugin.operations import Cluster, Failed, Planner, Run
-from clussvc.replication.operations.database import ReplicatedDatabase, usage_error
-from clussvc.replication.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.database import ReplicatedDatabase, usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure
 from clussvc.resources.types.mariadb.values import PRIMARY_TYPE
 
 READER_TYPE: Final = "MariaDB Reader"

@@ -9,11 +9,11 @@ from datetime import datetime
 from typing import Any, Final
 
 from clussvc.plugin.operations import Kind, Plan, Planner, api
-from clussvc.replication.operations.creation import group_exists
-from clussvc.replication.operations.database import choose_node, recorded_in_sync, usage_error
-from clussvc.replication.operations.replica_set import failure
-from clussvc.replication.operations.reports import announced, dismissing
-from clussvc.replication.operations.repository import other_repository, time_text, utc_time
+from clussvc.plugin.replica_admin.operations.creation import group_exists
+from clussvc.plugin.replica_admin.operations.database import choose_node, recorded_in_sync, usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.reports import announced, dismissing
+from clussvc.plugin.replica_admin.operations.repository import other_repository, time_text, utc_time
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations import restore_steps as steps
 from clussvc.resources.types.mariadb.operations.adoption import Creation

@@ -7,16 +7,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from clussvc.operations.jobs import UNREACHABLE
-from clussvc.operations.kind import Action
-from clussvc.operations.typed_state import StateStore
+from clussvc.api.engine.jobs import UNREACHABLE
+from clussvc.api.engine.kind import Action
+from clussvc.api.engine.typed_state import StateStore
 from clussvc.plugin.operations import Aborted, Failed, Run, Step, api
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.creation import create_once
-from clussvc.replication.operations.database import recorded_in_sync
-from clussvc.replication.operations.replica_set import failure, set_private, start_time
-from clussvc.replication.operations.reports import set_outcome
-from clussvc.replication.operations.repository import other_repository, time_text
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.creation import create_once
+from clussvc.plugin.replica_admin.operations.database import recorded_in_sync
+from clussvc.plugin.replica_admin.operations.replica_set import failure, set_private, start_time
+from clussvc.plugin.replica_admin.operations.reports import set_outcome
+from clussvc.plugin.replica_admin.operations.repository import other_repository, time_text
 from clussvc.resources.types.mariadb.operations.adoption import Creation
 from clussvc.resources.types.mariadb.operations.database import Database, abort_job
 

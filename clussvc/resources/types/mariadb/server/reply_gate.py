@@ -1,6 +1,6 @@
 """Controls the library that withholds the server's reply to a commit that has stopped waiting for the replica.
 
-``clussvc/native/mariadb_reply_gate.c`` describes the library, and the file through which it learns what is safe.
+``clussvc/system/native/mariadb_reply_gate.c`` describes the library, and the file through which it learns what is safe.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.layout import Layout
 
-LIBRARY: Final = "clussvc.native._mariadb_reply_gate"
+LIBRARY: Final = "clussvc.system.native._mariadb_reply_gate"
 INACTIVE: Final = (
     f"mariadbd runs without the library {LIBRARY}, so a cancelled commit reports success although a failover can lose"
     " it, and no clone finishes while commits are blocked. See the server's log, install clussvc again, and restart the"

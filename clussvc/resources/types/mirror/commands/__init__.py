@@ -11,21 +11,21 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
 from clussvc.model.win32 import Win32
-from clussvc.resources.types.mirror import requests
-from clussvc.resources.types.mirror.commands.creation import request_of
-from clussvc.resources.types.mirror.operations import creation
-from clussvc.resources.types.mirror.values import format_size
-from cluster_cli.commands import common
-from cluster_cli.commands.actions import Action, console_actions
-from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands.actions import Action, console_actions
+from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import (
     GROUP,
     NODE,
     SECONDS,
     Word,
 )
-from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, WaitState
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import CommandFailed, Session, WaitState
+from clussvc.resources.types.mirror import requests
+from clussvc.resources.types.mirror.commands.creation import request_of
+from clussvc.resources.types.mirror.operations import creation
+from clussvc.resources.types.mirror.values import format_size
+from cluster_cli.commands import common
 
 Mirror = Mapping[str, Any]
 STATUS_DATA_ERROR: Final = 23

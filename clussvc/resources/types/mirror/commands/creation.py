@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.session import Session, UsageError
 from clussvc.resources.types.mirror.operations.creation import MirrorRequest, changes_for
 from clussvc.resources.types.mirror.values import PHYSICAL_DISK
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.session import Session, UsageError
 
 
 def request_of(session: Session, disks: str, *, network: str, file_system: str, mirror_id: str = "") -> MirrorRequest:

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, format_size
 

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Mapping
 from ipaddress import IPv4Address
 
-from clussvc.resources.sdk.server import Values
+from clussvc.plugin.sdk.server import Values
 from clussvc.resources.types.network.bgp.control import ROUTES, IpAddress, session_name
 
 

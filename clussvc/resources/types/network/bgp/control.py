@@ -10,8 +10,8 @@ import socket
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
+from clussvc.system.guarded import GuardedPath
 
 DIRECTORY: Final = GuardedPath("/run/clussvc-bgp")
 SOCKET: Final = DIRECTORY / "bird.ctl"

@@ -16,16 +16,16 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
-from clussvc.resource_manager.value_rules import prefix_length
-from clussvc.resources.sdk.server import Values
-from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import Provider, Resource, ResourceType
+from clussvc.plugin.sdk.server import Values
+from clussvc.plugin.types.base import Provider, Resource, ResourceType
+from clussvc.plugin.types.type_info import ResourceTypeInfo
 from clussvc.resources.types.network.bgp import control
 from clussvc.resources.types.network.bgp.bird_conf import route_config, route_name
 from clussvc.resources.types.network.bgp.control import IpAddress
+from clussvc.state.resources.value_rules import prefix_length
+from clussvc.system.files import replace_file
 
 CHECK_S: Final = 1.0
 CHECKS_BEFORE_WARNING: Final = 5

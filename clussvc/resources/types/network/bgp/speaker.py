@@ -13,18 +13,18 @@ from collections.abc import Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import Any, ClassVar, Final
 
-from clussvc.linux.files import write_atomically
-from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
-from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort
-from clussvc.resource_manager.hooks.views import NodeView, ResourceView
-from clussvc.resources.sdk.server import ServerType, Values, items
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
-from clussvc.resources.types.base import Resource, update_warning
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.server import ServerType, Values, items
+from clussvc.plugin.types.base import Resource, update_warning
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.network.bgp import control
 from clussvc.resources.types.network.bgp.bird_conf import speaker_config
 from clussvc.resources.types.network.bgp.control import IpAddress
+from clussvc.state.hooks.results import HostNeeds, HostServer, OpenPort
+from clussvc.state.hooks.views import NodeView, ResourceView
+from clussvc.system.files import write_atomically
+from clussvc.system.net import rtnetlink
 
 BGP_PORT: Final = 179
 USER: Final = "bird"

@@ -22,12 +22,12 @@ import msgspec
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
-from clussvc.resource_manager.cloud.provider import Fault, ProviderError, Reading, Write
-from clussvc.resource_manager.cloud.settings import CloudSettings
+from clussvc.resources.types.network.cloud.provider import Fault, ProviderError, Reading, Write
 from clussvc.resources.types.network.cloud.providers import PROVIDERS
+from clussvc.resources.types.network.cloud.settings import CloudSettings
 
 if TYPE_CHECKING:
-    from clussvc.resources.types.base import Resource
+    from clussvc.plugin.types.base import Resource
 
 MODULE: Final = "clussvc.resources.types.network.cloud.api_process"
 REQUEST_TIMEOUT_S: Final = 10.0

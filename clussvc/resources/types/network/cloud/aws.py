@@ -9,10 +9,10 @@ import ipaddress
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from clussvc.resource_manager.cloud.provider import Fault, ProviderError, Reading, Write
-from clussvc.resource_manager.cloud.settings import CloudSettings
 from clussvc.resources.types.network.cloud.ec2 import Ec2
 from clussvc.resources.types.network.cloud.identity import own_interfaces
+from clussvc.resources.types.network.cloud.provider import Fault, ProviderError, Reading, Write
+from clussvc.resources.types.network.cloud.settings import CloudSettings
 
 Item = Mapping[str, Any]
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.linux.net import rtnetlink
-from clussvc.resource_manager.cloud.provider import Fault, ProviderError
+from clussvc.resources.types.network.cloud.provider import Fault, ProviderError
+from clussvc.system.net import rtnetlink
 
 
 def own_interfaces(name: str) -> dict[str, frozenset[str]]:

@@ -1,5 +1,5 @@
 """The thread that takes an address through a cloud API and keeps it on this node, by the rules in
-:mod:`clussvc.resource_manager.cloud.rules`.
+:mod:`clussvc.resources.types.network.cloud.rules`.
 """
 
 from __future__ import annotations
@@ -8,12 +8,12 @@ import contextlib
 import threading
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.resource_manager.cloud import rules
-from clussvc.resource_manager.cloud.settings import CloudSettings
-from clussvc.resources.types.base import Resource, update_warning
+from clussvc.plugin.types.base import Resource, update_warning
+from clussvc.resources.types.network.cloud import rules
 from clussvc.resources.types.network.cloud.api_process import ApiProcess
+from clussvc.resources.types.network.cloud.settings import CloudSettings
+from clussvc.system.syscalls import monotonic_ms
 
 WARNING_KEY: Final = "cloud-provider"
 START_POLL_MS: Final = 10

@@ -12,9 +12,15 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import CANNOT_CHECK
-from clussvc.resource_manager.cloud.provider import CheckedProvider, Fault, ProviderError
-from clussvc.resource_manager.cloud.settings import AWS_EIP, AWS_ROUTE, CLOUD_PROPERTIES, CloudSettings, cloud_settings
 from clussvc.resources.types.network.cloud.aws import AwsElasticIp, AwsRoute
+from clussvc.resources.types.network.cloud.provider import CheckedProvider, Fault, ProviderError
+from clussvc.resources.types.network.cloud.settings import (
+    AWS_EIP,
+    AWS_ROUTE,
+    CLOUD_PROPERTIES,
+    CloudSettings,
+    cloud_settings,
+)
 
 PROVIDERS: Final[Mapping[str, Callable[[CloudSettings, float], CheckedProvider]]] = {
     AWS_ROUTE: AwsRoute,

@@ -22,10 +22,10 @@ from dns.rcode import Rcode
 from dns.rrset import RRset
 from dns.update import UpdateMessage
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.network.dns.zones import Zones
 from clussvc.resources.types.network.keytab import CLOCK_REMEDY, Keytab, explain
+from clussvc.system.guarded import GuardedPath
 
 LOGIN_TIMEOUT_MS: Final = 15_000
 UPDATE_TIMEOUT_MS: Final = 15_000

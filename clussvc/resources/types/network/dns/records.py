@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.server import listed
+from clussvc.plugin.sdk.server import listed
 
 OWNER_PREFIX: Final = "clussvc="
 REVISION_PREFIX: Final = "revision="

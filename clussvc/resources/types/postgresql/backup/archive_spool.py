@@ -14,7 +14,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.data_directory import system_identifier
 from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -27,6 +26,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     segment_suffix,
 )
 from clussvc.resources.types.postgresql.server.user_access import copy_file
+from clussvc.system.guarded import GuardedPath
 
 SEGMENT: Final = re.compile("[0-9A-F]{24}")
 COPIED_BYTES_MAX: Final = 256 << 20

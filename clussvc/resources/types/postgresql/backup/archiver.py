@@ -11,10 +11,8 @@ import threading
 import time
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Finished
+from clussvc.plugin.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import COPIED_BYTES_MAX, ArchiveMark, ArchiveSpool
 from clussvc.resources.types.postgresql.config.settings import FILE
@@ -23,6 +21,8 @@ from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, TRUE
 from clussvc.resources.types.postgresql.server.origin import origin_of
 from clussvc.resources.types.postgresql.server.timelines import history_name, newest_timeline, parse_history
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath
 
 MARK: Final = "archived"
 PUBLISHED_MARK: Final = "pg_stat_tmp/clussvc.archived"

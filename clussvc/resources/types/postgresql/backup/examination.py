@@ -10,7 +10,7 @@ import secrets
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.replication.restore_tests.contract import RestoreTest
+from clussvc.plugin.replication.restore_test import RestoreTest
 from clussvc.resources.types.postgresql.backup.kept_data import STAGED
 from clussvc.resources.types.postgresql.backup.recovery_server import RecoveryServer
 from clussvc.resources.types.postgresql.backup.repository import Repository

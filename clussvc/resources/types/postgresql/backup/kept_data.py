@@ -9,15 +9,15 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.linux.guarded import GuardedPath
-from clussvc.replication.sdk import kept_data as shared
-from clussvc.replication.sdk.kept_data import KeptData, disk_usage_bytes
+from clussvc.plugin.replication import kept_data as shared
+from clussvc.plugin.replication.kept_data import KeptData, disk_usage_bytes
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in, quoted
 from clussvc.resources.types.postgresql.server.data_directory import refuse_second_server, version_of
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.files import sync_directory
+from clussvc.system.guarded import GuardedPath
 
 STAGED: Final = "restore"
 DIVERGED: Final = shared.DIVERGED

@@ -8,15 +8,15 @@ import subprocess
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
-from clussvc.resources.sdk.server import listed
+from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.postgresql.config.sessions import session_options
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath
 
 CONFIG: Final = "pgbackrest.conf"
 STATE: Final = "pgbackrest"

@@ -16,9 +16,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.server import listed
+from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.config.sessions import OVERRIDES, no_timeouts
@@ -29,6 +28,7 @@ from clussvc.resources.types.postgresql.server.conf_files import STOP_TARGETS, c
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, offset_of
 from clussvc.resources.types.postgresql.server.user_access import signal_process
+from clussvc.system.guarded import GuardedPath
 
 RESERVE_BYTES: Final = 256 << 20
 """The disk space that a restore leaves to the running database."""

@@ -12,18 +12,18 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.guarded.path import READ_BYTES_MAX
-from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import Finished
+from clussvc.plugin.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Catalog, History
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.user_access import chunks_of, temporary_directory
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.guarded.path import READ_BYTES_MAX
+from clussvc.system.process.run_as import owner_ids
 
 Run = Callable[[Sequence[str]], Finished]
 """Runs a command as the server's user."""

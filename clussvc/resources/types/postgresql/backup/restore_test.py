@@ -13,11 +13,10 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc import masking
 from clussvc.model.errors import ClusterError
-from clussvc.replication.restore_tests.contract import SKIPPED, Restored, RestoreTest
-from clussvc.resources.sdk import jobs
-from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.plugin import jobs
+from clussvc.plugin.replication.restore_test import SKIPPED, Restored, RestoreTest
+from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveMark, ArchiveSpool
 from clussvc.resources.types.postgresql.backup.archiver import MARK
@@ -30,6 +29,7 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, segment_start
+from clussvc.system import masking
 
 SOCKET_DIRECTORY_BYTES_MAX: Final = 92
 

@@ -9,14 +9,13 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.replication.backup_schedule import LastBackups, due_times, schedule_problems
-from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Finished, update_warning
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times, schedule_problems
+from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.types.base import Finished, update_warning
+from clussvc.plugin.types.needs import missing
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_command import managed_archive_command
 from clussvc.resources.types.postgresql.backup.tool import TYPE_NAMES, BackupTool, has_backups
@@ -24,6 +23,7 @@ from clussvc.resources.types.postgresql.server.conf_files import read_settings
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL
 from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.system import masking
 
 REFRESH_S: Final = 300.0
 """How often the repository is read, to notice backups that were added or removed outside the cluster."""

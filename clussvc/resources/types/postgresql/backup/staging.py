@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import kept_data, pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Backup
@@ -31,6 +30,7 @@ from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_directory import parse_control
 from clussvc.resources.types.postgresql.server.timelines import history_name, segment_start, segment_suffix
+from clussvc.system.guarded import GuardedPath
 
 
 class Staging:

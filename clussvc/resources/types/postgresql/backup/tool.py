@@ -10,10 +10,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.replication.backup_schedule import LastBackups
+from clussvc.plugin.replica_admin.backup_schedule import LastBackups
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository, Run
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
@@ -21,6 +20,7 @@ from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, parse_history, read_history
+from clussvc.system.guarded import GuardedPath
 
 LOCK: Final = "backup.lock"
 RECORD: Final = "clussvc.backups"

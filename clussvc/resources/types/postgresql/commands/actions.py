@@ -1,6 +1,6 @@
 """The console's actions for a PostgreSQL database."""
 
-from cluster_cli.commands.actions import Action, console_actions
+from clussvc.plugin.commands.actions import Action, console_actions
 
 console_actions(
     "Backups",

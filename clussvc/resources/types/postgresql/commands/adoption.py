@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc.api.requests import Start
-from clussvc.replication.commands import procedure
+from clussvc.plugin.commands.declaration import argument, change, flag, option
+from clussvc.plugin.commands.kinds import GROUP, NODE, NodePath, Number, Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
+from clussvc.plugin.replica_admin.commands import procedure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands.creation import creation_changes
-from cluster_cli.commands.declaration import argument, change, flag, option
-from cluster_cli.commands.kinds import GROUP, NODE, NodePath, Number, Word
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 _DIRECTORY: Final = NodePath("directory")
 

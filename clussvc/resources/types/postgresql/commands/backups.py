@@ -4,18 +4,24 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.replication.commands import procedure
-from clussvc.replication.commands.backups import as_arguments, list_backups, setup_options, take_backup, turn_off
-from clussvc.replication.operations.database import backup_node
-from clussvc.replication.operations.replica_set import failure
-from clussvc.replication.operations.repository import BACKUP_TYPES, other_repository
+from clussvc.plugin.commands.declaration import argument, change, flag, option, query
+from clussvc.plugin.commands.kinds import GROUP, TEXT, Choice
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
+from clussvc.plugin.replica_admin.commands import procedure
+from clussvc.plugin.replica_admin.commands.backups import (
+    as_arguments,
+    list_backups,
+    setup_options,
+    take_backup,
+    turn_off,
+)
+from clussvc.plugin.replica_admin.operations.database import backup_node
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.repository import BACKUP_TYPES, other_repository
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands.database import Database
 from clussvc.resources.types.postgresql.commands.repository import repository_options
-from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import GROUP, TEXT, Choice
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 @change("postgresql setup-backups")

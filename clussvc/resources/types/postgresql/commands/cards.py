@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc import api
-from cluster_cli.commands.cards import Card, Cell, Tone, group_cards
-from cluster_cli.output import databases
-from cluster_cli.session import Session
+from clussvc.plugin.commands.cards import Card, Cell, Tone, group_cards
+from clussvc.plugin.commands.output import databases
+from clussvc.plugin.commands.session import Session
 
 _HEADINGS: Final = ("Node", "Role", "State", "Timeline", "Receive lag", "Replay lag", "Version")
 _TONES: Final[Mapping[str, Tone]] = {

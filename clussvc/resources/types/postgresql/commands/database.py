@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.replication.commands.replicas import Replicas
-from clussvc.replication.operations.replica_set import failure
+from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed
+from clussvc.plugin.replica_admin.commands.replicas import Replicas
+from clussvc.plugin.replica_admin.operations.replica_set import failure
 from clussvc.resources.types.postgresql.operations import database, jobs
-from cluster_cli.session import STATUS_PENDING, CommandFailed
 
 
 class Database(Replicas, database.Database):

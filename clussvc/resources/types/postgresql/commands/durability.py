@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.replication.commands.durability import MODE_OPTIONS, NODE_OPTIONS, set_mode, set_node
+from clussvc.plugin.commands.declaration import change
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
+from clussvc.plugin.replica_admin.commands.durability import MODE_OPTIONS, NODE_OPTIONS, set_mode, set_node
 from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.commands.declaration import change
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 
 @change("postgresql durability")

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.replication.commands.data import discard_kept, list_kept, refuse_during_operation
-from clussvc.resources.types.postgresql.commands.database import Database
-from clussvc.resources.types.postgresql.operations.data_exchange import STAGED, node_states
-from clussvc.resources.types.postgresql.operations.database import refuse_during_upgrade
-from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands.declaration import argument, change, option, query
+from clussvc.plugin.commands.kinds import (
     GROUP,
     NODE,
     TEXT,
 )
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
+from clussvc.plugin.replica_admin.commands.data import discard_kept, list_kept, refuse_during_operation
+from clussvc.resources.types.postgresql.commands.database import Database
+from clussvc.resources.types.postgresql.operations.data_exchange import STAGED, node_states
+from clussvc.resources.types.postgresql.operations.database import refuse_during_upgrade
 
 
 @query("postgresql kept")

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from clussvc import api
-from clussvc.replication.commands import procedure
-from clussvc.resources.types.postgresql import requests
-from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.commands.declaration import argument, change
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands.declaration import argument, change
+from clussvc.plugin.commands.kinds import (
     GROUP,
     NODE,
 )
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
+from clussvc.plugin.replica_admin.commands import procedure
+from clussvc.resources.types.postgresql import requests
+from clussvc.resources.types.postgresql.commands.database import Database
 
 
 @change("postgresql reinit")

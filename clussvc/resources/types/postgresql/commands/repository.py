@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from clussvc.plugin.commands.declaration import option, together
+from clussvc.plugin.commands.kinds import SETTING, TEXT, Word
 from cluster_cli.commands import properties
-from cluster_cli.commands.declaration import option, together
-from cluster_cli.commands.kinds import SETTING, TEXT, Word
 
 repository_options = together(
     option("--repository", Word("path"), "A directory that all nodes share, or the path in an object store."),

@@ -6,17 +6,17 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from clussvc.api.requests import Change
-from clussvc.replication.commands import procedure
-from clussvc.replication.commands.backups import as_arguments
+from clussvc.plugin.commands.declaration import argument, change, flag, option
+from clussvc.plugin.commands.kinds import GROUP, NODE, TEXT, Number, Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
+from clussvc.plugin.replica_admin.commands import procedure
+from clussvc.plugin.replica_admin.commands.backups import as_arguments
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands.creation import creation_changes
 from clussvc.resources.types.postgresql.commands.database import Database
 from clussvc.resources.types.postgresql.commands.repository import repository_options
 from clussvc.resources.types.postgresql.operations.recovery_target import target_of
-from cluster_cli.commands.declaration import argument, change, flag, option
-from cluster_cli.commands.kinds import GROUP, NODE, TEXT, Number, Word
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
 
 
 @change("postgresql restore")

@@ -6,20 +6,20 @@ import time
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
-from clussvc.replication.commands.durability import wait_limit_s
-from clussvc.replication.commands.replicas import POLL_INTERVAL_S
-from clussvc.replication.operations.replica_set import failure
-from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.commands import preview
-from cluster_cli.commands.declaration import argument, change, query
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands import preview
+from clussvc.plugin.commands.declaration import argument, change, query
+from clussvc.plugin.commands.kinds import (
     GROUP,
     TEXT,
     Choice,
 )
-from cluster_cli.output import terminal
-from cluster_cli.output.render import Screen, printable
-from cluster_cli.session import CommandFailed, Session
+from clussvc.plugin.commands.output import terminal
+from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.session import CommandFailed, Session
+from clussvc.plugin.replica_admin.commands.durability import wait_limit_s
+from clussvc.plugin.replica_admin.commands.replicas import POLL_INTERVAL_S
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.resources.types.postgresql.commands.database import Database
 
 CREATE_TIMEOUT_S: Final = 15.0
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
-from clussvc.replication.commands import procedure
+from clussvc.plugin.commands.declaration import argument, change, flag, option
+from clussvc.plugin.commands.kinds import FILE, GROUP, SETTING, TEXT, Number, Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.secret_values import read_secret
+from clussvc.plugin.commands.session import Session
+from clussvc.plugin.replica_admin.commands import procedure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands.creation import creation_changes
 from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.commands.declaration import argument, change, flag, option
-from cluster_cli.commands.kinds import FILE, GROUP, SETTING, TEXT, Number, Word
-from cluster_cli.commands.secret_values import read_secret
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
 
 
 @change("postgresql follow")

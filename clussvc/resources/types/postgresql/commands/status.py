@@ -5,14 +5,15 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
-from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.commands.declaration import argument, flag, query
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands.declaration import argument, flag, query
+from clussvc.plugin.commands.kinds import (
     GROUP,
 )
-from cluster_cli.output import databases, overview, restore_tests, tables, terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_UNHEALTHY, Session
+from clussvc.plugin.commands.output import databases, restore_tests, tables, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session
+from clussvc.resources.types.postgresql.commands.database import Database
+from cluster_cli.output import overview
 
 _HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")
 

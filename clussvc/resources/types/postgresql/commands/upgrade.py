@@ -6,19 +6,19 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from clussvc.replication.commands import procedure
-from clussvc.resources.types.postgresql import requests
-from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.commands.declaration import argument, change, flag, option
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands.declaration import argument, change, flag, option
+from clussvc.plugin.commands.kinds import (
     GROUP,
     NODE,
     NodePath,
     Number,
 )
-from cluster_cli.output import terminal
-from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_PENDING, Session, UsageError
+from clussvc.plugin.commands.output import terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import STATUS_PENDING, Session, UsageError
+from clussvc.plugin.replica_admin.commands import procedure
+from clussvc.resources.types.postgresql import requests
+from clussvc.resources.types.postgresql.commands.database import Database
 
 STEP_S: Final = 300.0
 """How long the restart of each server may take, unless the user waits longer."""

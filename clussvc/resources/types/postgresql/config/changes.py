@@ -9,12 +9,12 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.durability import node_entries
 from clussvc.model.security.risks import RiskKind
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.hooks.results import HostServer, Verdict
-from clussvc.resource_manager.hooks.views import Change, ResourceView, Values
-from clussvc.resources.sdk.change_checks import access_verdicts
+from clussvc.plugin.sdk.change_checks import access_verdicts
 from clussvc.resources.types.postgresql.backup.pgbackrest import pairs
 from clussvc.resources.types.postgresql.config.openings import hba_openings
 from clussvc.resources.types.postgresql.values import lacks_sslmode
+from clussvc.state.hooks.results import HostServer, Verdict
+from clussvc.state.hooks.views import Change, ResourceView, Values
 
 HOST_SERVER: Final = HostServer(name="PostgreSQL", units=("postgresql.service",), programs=("postgres",))
 _NODE_LISTS: Final = ("NeverSynchronous", "NeverPromoted", "Delays")

@@ -7,12 +7,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.postgresql.config.hba import INVALID_RULES, with_absolute_paths
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
 from clussvc.resources.types.postgresql.config.unsafe import unsafe_settings
@@ -20,6 +19,7 @@ from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, TRUE_WORDS, conf_text, read_settings
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.guarded import GuardedPath
 
 PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 LIBRARY_DIRECTORIES: Final = ("lib", "lib/postgresql", "lib64", "lib64/pgsql", "lib64/postgresql", "lib/pgsql")

@@ -7,17 +7,17 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import CANNOT_CHECK, Remark
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.postgresql.config.sessions import tool_environment
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, GOOD
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import conf_text, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.guarded import GuardedPath
 
 NOT_RELOADABLE: Final = "select lower(name), setting from pg_settings where context = 'postmaster'"
 

@@ -10,9 +10,9 @@ import contextlib
 import re
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.resources.types.postgresql.server.connection import SqlSession
 from clussvc.resources.types.postgresql.server.layout import ACCEPTED_RULES, ReplicaLayout
+from clussvc.system.guarded import GuardedPath, UnsafePathError
 
 INVALID_RULES: Final = """
 select line_number, coalesce(error, 'the line is invalid'), to_jsonb(rule) ->> 'file_name'

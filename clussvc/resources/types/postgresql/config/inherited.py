@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, RESERVED
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, quoted, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.guarded import GuardedPath
 
 OF_THE_SOURCE: Final = RESERVED | {
     *("ident_file", "external_pid_file", "cluster_name", "promote_trigger_file", "synchronized_standby_slots"),

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.resources.data.data_warnings import SETTING_CHANGED, list_names
-from clussvc.resources.types.base import Resource, update_warning
+from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.config.hba import HbaRules
 from clussvc.resources.types.postgresql.config.settings import ServerSettings
 from clussvc.resources.types.postgresql.config.tls import default_tls_settings

@@ -10,12 +10,12 @@ import stat
 from collections.abc import Callable
 from typing import IO, Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
 from clussvc.resources.types.postgresql.server.data_directory import system_identifier
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.user_access import copy_file
+from clussvc.system.files import sync_directory
+from clussvc.system.guarded import GuardedPath
 
 PATTERNS: Final = ("*.conf", "*.d", "*.crt", "*.key", "*.pem", "*.crl")
 LOG_DIRECTORIES: Final = ("log", "pg_log")

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.security.access_lists import mistyped_network
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resources.sdk.change_checks import lifted_restriction, opening
-from clussvc.resources.sdk.server import Values, items
+from clussvc.plugin.sdk.change_checks import lifted_restriction, opening
+from clussvc.plugin.sdk.server import Values, items
+from clussvc.state.hooks.results import Verdict
 
 _LAX_METHODS: Final = frozenset(("trust", "password", "md5", "scram-sha-256"))
 _ALL_ADDRESSES: Final = ("all", "0.0.0.0/0")

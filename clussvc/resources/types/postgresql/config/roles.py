@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import update_warning
+from clussvc.plugin.types.base import update_warning
 from clussvc.resources.types.postgresql.config.checks import CONNECTIONS_MIN
 from clussvc.resources.types.postgresql.config.unsafe import EFFECTIVE, DurabilityWarnings
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker

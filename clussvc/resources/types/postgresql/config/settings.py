@@ -16,11 +16,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.types.base import Resource, values_of
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.base import Resource, values_of
 from clussvc.resources.types.postgresql.config.checks import harmful_settings, reasons_in
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.conf_files import (
@@ -33,6 +32,7 @@ from clussvc.resources.types.postgresql.server.conf_files import (
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.origin import Origin
+from clussvc.system.guarded import GuardedPath
 
 FILE: Final = "settings.conf"
 SWITCHING: Final = "switching.conf"

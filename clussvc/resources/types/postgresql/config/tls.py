@@ -19,18 +19,18 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.server_tls import ReplicationTls
-from clussvc.replication.sdk.certificates import ServerCertificate, expiry_warning, shake_hands
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Resource, update_warning, values_of
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.base import Resource, update_warning, values_of
+from clussvc.plugin.types.certificates import ServerCertificate, expiry_warning, shake_hands
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.server.conf_files import TRUE_WORDS, parse_line
 from clussvc.resources.types.postgresql.server.layout import ENCRYPTED, TLS_RULE, WITH_CERTIFICATE, ReplicaLayout
 from clussvc.resources.types.postgresql.server.user_access import copy_in_memory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.guarded import GuardedPath, UnsafePathError
 
 FILES: Final = ("TlsCertificate", "TlsKey", "TlsAuthority")
 CHECK_EVERY_S: Final = 3_600

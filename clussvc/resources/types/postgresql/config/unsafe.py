@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from clussvc.model.resources.conditions import DURABILITY
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 
 _OFF: Final = ("off", "of", "false", "f", "no", "n", "0")
 _ON: Final = ("on", "true", "t", "yes", "y", "1")

@@ -7,10 +7,10 @@ from typing import Final
 
 from prometheus_client.core import Metric
 
+from clussvc.admin.access import ClusterAccess
+from clussvc.admin.metrics.builder import FamilyBuilder
+from clussvc.admin.metrics.health import HealthStatus
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.metrics.builder import FamilyBuilder
-from clussvc.metrics.health import HealthStatus
-from clussvc.ports import ClusterAccess
 from clussvc.resources.types.postgresql.exporter.health_check import database_health
 from clussvc.resources.types.postgresql.report import MODES, databases, mode_of
 

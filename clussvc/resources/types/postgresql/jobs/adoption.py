@@ -11,9 +11,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.postgresql.config.checks import PRELOADS
 from clussvc.resources.types.postgresql.jobs.job import Job, job
 from clussvc.resources.types.postgresql.migration import catalog, prerequisites, relocation
@@ -23,6 +22,7 @@ from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import TRUE_WORDS
 from clussvc.resources.types.postgresql.server.connection import driver_problems
 from clussvc.resources.types.postgresql.server.origin import discard_code, settle_origin, unlogged_tables
+from clussvc.system.guarded import GuardedPath
 
 VERSION_MIN: Final = 13
 """The first version with all settings that a replica is started with."""

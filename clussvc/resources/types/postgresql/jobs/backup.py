@@ -8,11 +8,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.replication.backup_schedule import LastBackups, due_times
-from clussvc.resources.types.base import Finished
+from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times
+from clussvc.plugin.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_command import managed_archive_command
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
@@ -22,6 +21,7 @@ from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
 from clussvc.resources.types.postgresql.backup.tool import SYSTEM, TYPE_NAMES, BackupTool
 from clussvc.resources.types.postgresql.jobs.job import Job, job
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline
+from clussvc.system.guarded import GuardedPath
 
 SETTINGS_TIMEOUT_S: Final = 300.0
 ARCHIVE_STALL_S: Final = 90.0

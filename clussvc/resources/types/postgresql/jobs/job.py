@@ -1,4 +1,4 @@
-"""The context of the jobs of a database; see :mod:`clussvc.resources.sdk.jobs`."""
+"""The context of the jobs of a database; see :mod:`clussvc.plugin.jobs`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk import jobs
+from clussvc.plugin import jobs
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 

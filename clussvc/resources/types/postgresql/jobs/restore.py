@@ -9,7 +9,6 @@ from __future__ import annotations
 import time
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import kept_data
 from clussvc.resources.types.postgresql.backup.archive_spool import SEGMENT, ArchiveSpool
@@ -25,6 +24,7 @@ from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.layout import EXCHANGING, ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline
+from clussvc.system.guarded import GuardedPath
 
 JOURNAL: Final = "restoring"
 

@@ -7,10 +7,9 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.postgresql.backup.repository import opened
 from clussvc.resources.types.postgresql.config.sessions import tool_environment
 from clussvc.resources.types.postgresql.jobs.job import Job, job
@@ -22,6 +21,7 @@ from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import describe, lsn_of, segment_suffix
+from clussvc.system.guarded import GuardedPath
 
 POLL_INTERVAL_S: Final = 0.05
 LAST_RECORD_BYTES: Final = 200

@@ -12,9 +12,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.server import listed
+from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.config.sessions import session_options
@@ -32,6 +31,7 @@ from clussvc.resources.types.postgresql.server.origin import (
     settle_origin,
     unlogged_tables,
 )
+from clussvc.system.guarded import GuardedPath
 
 UPGRADE_PROGRAMS: Final = ("pg_upgrade", "initdb", "pg_ctl", "pg_dump", "pg_dumpall", "pg_restore", "vacuumdb")
 KEEPS_SLOTS_VERSION: Final = 17

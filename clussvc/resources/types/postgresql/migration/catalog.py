@@ -11,8 +11,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.sessions import OVERRIDES, no_timeouts, session_options
 from clussvc.resources.types.postgresql.jobs.job import Job
@@ -20,6 +18,8 @@ from clussvc.resources.types.postgresql.migration.tools import output_of, scratc
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, version_of
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
 
 FIRST_USER_OID: Final = 16384
 LARGE_OBJECT_FILES: Final = (2613, 2683)

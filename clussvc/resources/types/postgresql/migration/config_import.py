@@ -8,7 +8,6 @@ import re
 from collections.abc import Callable, Collection
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.hba import with_absolute_paths
 from clussvc.resources.types.postgresql.server.conf_files import (
@@ -19,6 +18,7 @@ from clussvc.resources.types.postgresql.server.conf_files import (
     quoted,
     read_settings,
 )
+from clussvc.system.guarded import GuardedPath
 
 DEBIAN_ROOT: Final = GuardedPath("/etc/postgresql")
 RULE_FILES: Final = {"hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"}

@@ -9,10 +9,6 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import detect
-from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.checks import LIBRARY_DIRECTORIES, harmful_settings, reasons_in
 from clussvc.resources.types.postgresql.jobs.job import Job
@@ -20,6 +16,10 @@ from clussvc.resources.types.postgresql.migration.tools import installed_version
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import find_programs, version_of
 from clussvc.resources.types.postgresql.server.installation import server_package
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import detect
+from clussvc.system.storage.mounts import mounts
 
 PROGRAMS: Final = ("psql", "pg_basebackup", "pg_rewind", "pg_controldata", "pg_resetwal")
 SPARE_BYTES: Final = 64 << 20

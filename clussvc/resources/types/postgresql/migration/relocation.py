@@ -10,13 +10,13 @@ import os
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.linux.files import replace_file, sync_directory
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.migration.config_import import ImportedConfig, read_file
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout
+from clussvc.system.files import replace_file, sync_directory
+from clussvc.system.guarded import GuardedPath
 
 JOURNAL: Final = "adoption.json"
 IN_TRANSIT: Final = "adopting"

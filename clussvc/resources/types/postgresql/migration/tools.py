@@ -7,12 +7,12 @@ import re
 from collections.abc import Mapping
 from pathlib import Path, PurePath
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server.conf_files import quoted
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, parse_control
 from clussvc.resources.types.postgresql.server.user_access import temporary_directory
+from clussvc.system.guarded import GuardedPath
 
 
 def output_of(context: Job, *argv: str | Path, environment: Mapping[str, str] | None = None) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, list_names
-from clussvc.resources.types.base import update_warning
+from clussvc.plugin.types.base import update_warning
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
 from clussvc.resources.types.postgresql.server.connection import SqlSession
 from clussvc.resources.types.postgresql.server.worker import Worker

@@ -6,12 +6,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.syscalls import boottime_s
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.figures import publish
+from clussvc.plugin.metrics import publish
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import REFUSALS, SqlSession
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.system.syscalls import boottime_s
 
 MEASURE_EVERY_S: Final = 1.0
 

@@ -10,10 +10,10 @@ from typing import Final
 from clussvc.model.operations import Operation
 from clussvc.model.resources.traits import ADDRESS_KIND
 from clussvc.model.suggestions import command
-from clussvc.resource_manager.addresses import address_of, parse_address
-from clussvc.resource_manager.hooks.results import ResourceProblem
-from clussvc.resource_manager.hooks.views import ResourceView
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish, is_rollback, verb_of
+from clussvc.state.hooks.results import ResourceProblem
+from clussvc.state.hooks.views import ResourceView
+from clussvc.state.resources.addresses import address_of, parse_address
 
 OPERATIONS: Final = {
     "State.Restore": ("restore", "restore", "--undo"),

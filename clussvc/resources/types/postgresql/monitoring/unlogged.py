@@ -8,15 +8,15 @@ import time
 from collections.abc import Collection
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.data.data_risks import MOVE_LOSES_DATA
 from clussvc.model.resources.data.data_warnings import UNPROTECTED_TABLES, list_names
-from clussvc.resources.types.base import Resource, update_warning
+from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.server import unlogged_rows
 from clussvc.resources.types.postgresql.server.connection import SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.worker import Worker
+from clussvc.system.guarded import GuardedPath
 
 POLL_INTERVAL_S: Final = 2.0
 QUERY_INTERVAL_S: Final = 15.0

@@ -8,16 +8,16 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.cluster import Aborted, Cluster, Failed
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Aborted, Cluster, Failed
-from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.creation import create_once, group_exists
-from clussvc.replication.operations.database import usage_error
-from clussvc.replication.operations.replica_set import failure, set_private
-from clussvc.replication.operations.reports import Findings, dismissing, set_outcome
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.creation import create_once, group_exists
+from clussvc.plugin.replica_admin.operations.database import usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure, set_private
+from clussvc.plugin.replica_admin.operations.reports import Findings, dismissing, set_outcome
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import READER_TYPE, Creation
 from clussvc.resources.types.postgresql.operations.database import (

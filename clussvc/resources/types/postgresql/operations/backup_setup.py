@@ -7,16 +7,16 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.operations.cluster import Failed, Outcome, WaitState
-from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.operations.waits import wait_for
-from clussvc.replication.operations import groups, repository
-from clussvc.replication.operations.database import backup_node, usage_error
-from clussvc.replication.operations.replica_set import failure, require
-from clussvc.replication.operations.reports import dismissing, set_outcome
-from clussvc.replication.operations.repository import HOOKS, location_of
-from clussvc.replication.restore_tests.values import RECORD, SCHEDULE, default_restore_tests
+from clussvc.api.engine.cluster import Failed, Outcome, WaitState
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
+from clussvc.api.engine.waits import wait_for
+from clussvc.model.resources.data.restore_tests import RECORD, SCHEDULE, default_restore_tests
+from clussvc.plugin.replica_admin.operations import groups, repository
+from clussvc.plugin.replica_admin.operations.database import backup_node, usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure, require
+from clussvc.plugin.replica_admin.operations.reports import dismissing, set_outcome
+from clussvc.plugin.replica_admin.operations.repository import HOOKS, location_of
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
 from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database

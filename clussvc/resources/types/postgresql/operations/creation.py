@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.kind import Planner
 from clussvc.api.requests import Change
 from clussvc.model.aliases import resolve_alias
-from clussvc.operations.kind import Planner
-from clussvc.replication.operations.database import usage_error
+from clussvc.plugin.replica_admin.operations.database import usage_error
 
 REPLICA_TYPE: Final = "PostgreSQL Copy"
 READER_TYPE: Final = "PostgreSQL Reader"

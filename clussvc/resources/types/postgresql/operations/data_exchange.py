@@ -12,15 +12,15 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.cluster import Aborted, Failed
+from clussvc.api.engine.jobs import UNREACHABLE
+from clussvc.api.engine.kind import Plan, Step
+from clussvc.api.engine.run import Run
 from clussvc.model.suggestions import command
-from clussvc.operations.cluster import Aborted, Failed
-from clussvc.operations.jobs import UNREACHABLE
-from clussvc.operations.kind import Plan, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.database import recorded_in_sync
-from clussvc.replication.operations.replica_set import failure, start_time
-from clussvc.replication.operations.reports import announced, set_outcome
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.database import recorded_in_sync
+from clussvc.plugin.replica_admin.operations.replica_set import failure, start_time
+from clussvc.plugin.replica_admin.operations.reports import announced, set_outcome
 from clussvc.resources.types.postgresql.operations.database import RESTORE_RECORD, Database, Record, database_of
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 

@@ -7,12 +7,12 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.kind import Planner
+from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.operations.kind import Planner
-from clussvc.operations.run import Run
-from clussvc.replication.operations.database import ReplicatedDatabase
-from clussvc.replication.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.database import ReplicatedDatabase
+from clussvc.plugin.replica_admin.operations.replica_set import failure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 

@@ -7,10 +7,10 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from clussvc.api.engine.cluster import Cluster, Failed
+from clussvc.api.engine.jobs import await_job, job_id_of
+from clussvc.api.engine.run import Run
 from clussvc.api.requests import Plain, Query
-from clussvc.operations.cluster import Cluster, Failed
-from clussvc.operations.jobs import await_job, job_id_of
-from clussvc.operations.run import Run
 from clussvc.resources.types.postgresql import requests
 
 

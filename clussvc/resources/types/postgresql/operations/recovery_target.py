@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from clussvc.replication.operations.database import usage_error
-from clussvc.replication.operations.repository import utc_time
+from clussvc.plugin.replica_admin.operations.database import usage_error
+from clussvc.plugin.replica_admin.operations.repository import utc_time
 
 KINDS: Final = ("time", "lsn", "name", "xid", "latest")
 NAME_BYTES_MAX: Final = 63

@@ -5,17 +5,17 @@ from __future__ import annotations
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations.rebuild import (
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
+from clussvc.plugin.replica_admin.operations.rebuild import (
     await_copy,
     check_dispensable,
     move_readers,
     start_replica,
     stop_and_await_removal,
 )
-from clussvc.replication.operations.replica_set import failure, start_time
-from clussvc.replication.operations.reports import set_outcome
+from clussvc.plugin.replica_admin.operations.replica_set import failure, start_time
+from clussvc.plugin.replica_admin.operations.reports import set_outcome
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.database import database_of, lock_database
 

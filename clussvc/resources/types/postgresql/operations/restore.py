@@ -8,15 +8,15 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.operations.cluster import Failed
-from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.creation import create_once, group_exists
-from clussvc.replication.operations.database import choose_node, recorded_in_sync, usage_error
-from clussvc.replication.operations.replica_set import failure
-from clussvc.replication.operations.reports import announced, dismissing
-from clussvc.replication.operations.repository import location_of, other_repository
+from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.creation import create_once, group_exists
+from clussvc.plugin.replica_admin.operations.database import choose_node, recorded_in_sync, usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.reports import announced, dismissing
+from clussvc.plugin.replica_admin.operations.repository import location_of, other_repository
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import data_exchange
 from clussvc.resources.types.postgresql.operations.creation import Creation

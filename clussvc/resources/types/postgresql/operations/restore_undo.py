@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.operations.kind import Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.database import choose_node
-from clussvc.replication.operations.replica_set import failure
-from clussvc.replication.operations.reports import announced, set_outcome
+from clussvc.api.engine.kind import Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.database import choose_node
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.reports import announced, set_outcome
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import data_exchange
 from clussvc.resources.types.postgresql.operations.data_exchange import (

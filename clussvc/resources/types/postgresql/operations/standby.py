@@ -6,16 +6,16 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.cluster import Aborted, Cluster, Failed
+from clussvc.api.engine.kind import Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change
-from clussvc.operations.cluster import Aborted, Cluster, Failed
-from clussvc.operations.kind import Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.creation import create_once, group_exists
-from clussvc.replication.operations.database import recorded_in_sync, usage_error
-from clussvc.replication.operations.replica_set import failure, set_private
-from clussvc.replication.operations.reports import Findings, require_force, set_outcome
-from clussvc.replication.operations.repository import require_pairs
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.creation import create_once, group_exists
+from clussvc.plugin.replica_admin.operations.database import recorded_in_sync, usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure, set_private
+from clussvc.plugin.replica_admin.operations.reports import Findings, require_force, set_outcome
+from clussvc.plugin.replica_admin.operations.repository import require_pairs
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import Creation
 from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.kinds import rolling_restart
-from clussvc.operations.run import Run
-from clussvc.replication.operations.replica_set import failure
-from clussvc.replication.operations.reports import Findings, set_outcome
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.kinds import rolling_restart
+from clussvc.api.engine.run import Run
+from clussvc.plugin.replica_admin.operations.replica_set import failure
+from clussvc.plugin.replica_admin.operations.reports import Findings, set_outcome
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database
 

@@ -7,12 +7,12 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.database import usage_error
-from clussvc.replication.operations.replica_set import failure, start_time
-from clussvc.replication.operations.reports import Findings, dismissing, set_outcome
+from clussvc.api.engine.kind import Action, Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.database import usage_error
+from clussvc.plugin.replica_admin.operations.replica_set import failure, start_time
+from clussvc.plugin.replica_admin.operations.reports import Findings, dismissing, set_outcome
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.database import (
     UPGRADE_RECORD,

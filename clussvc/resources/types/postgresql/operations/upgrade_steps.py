@@ -16,12 +16,12 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine.cluster import Aborted, Failed
+from clussvc.api.engine.run import Run
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Aborted, Failed
-from clussvc.operations.run import Run
-from clussvc.replication.operations import groups
-from clussvc.replication.operations.replica_set import failure, start_time
-from clussvc.replication.operations.reports import set_outcome
+from clussvc.plugin.replica_admin.operations import groups
+from clussvc.plugin.replica_admin.operations.replica_set import failure, start_time
+from clussvc.plugin.replica_admin.operations.reports import set_outcome
 from clussvc.resources.types.postgresql.operations.database import UPGRADE_RECORD, Database, Record, database_of
 from clussvc.resources.types.postgresql.operations.jobs import abort_job
 

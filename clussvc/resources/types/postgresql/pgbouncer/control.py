@@ -15,13 +15,13 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.plugin.types.base import Resource, ResourceType, text_property
+from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.postgresql.pgbouncer.console import DEFAULT_PORT, TIMEOUT_S, Pool, split_address
 from clussvc.resources.types.postgresql.pgbouncer.pool_thread import PoolThread
 from clussvc.resources.types.postgresql.server.connection import driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.state.resources.value_rules import check_absolute
 
 POOLS_MAX: Final = 128
 PLANNED: Final = (StateChangeReason.MOVE, StateChangeReason.SHUTDOWN)

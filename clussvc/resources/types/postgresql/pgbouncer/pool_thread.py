@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.pgbouncer.console import Console, Pool
 
 POLL_INTERVAL_S: Final = 1.0

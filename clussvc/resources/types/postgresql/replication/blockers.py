@@ -8,13 +8,13 @@ import threading
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
 from clussvc.resources.types.postgresql.server.health import free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.user_access import signal_process
+from clussvc.system.process.tree import started_at
 
 POLL_INTERVAL_S: Final = 0.25
 """An ordinary promotion is over before the first poll."""

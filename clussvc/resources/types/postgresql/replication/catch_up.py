@@ -1,6 +1,6 @@
 """Promotion after quorum commit: compares the local standby with others, and fetches the WAL that it lacks.
 
-:mod:`clussvc.replication.rules.read_quorum` makes the decisions.
+:mod:`clussvc.state.replication.read_quorum` makes the decisions.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
-from clussvc.replication.rules.read_quorum import PeerReport, Verdict, WalEnd, decide
-from clussvc.replication.sdk.keeper import recorded_set
-from clussvc.resources.types.base import Copies, Resource
+from clussvc.plugin.replication.keeper import recorded_set
+from clussvc.plugin.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.peers import Peer
 from clussvc.resources.types.postgresql.replication.sync import create_slot_sql, node_of
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import Lineage
+from clussvc.state.replication.read_quorum import PeerReport, Verdict, WalEnd, decide
 
 POLL_INTERVAL_MS: Final = 10
 LATE_ANSWER_S: Final = 0.3

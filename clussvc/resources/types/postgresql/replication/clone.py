@@ -13,12 +13,10 @@ from functools import partial
 from pathlib import PurePath
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.replication.sdk.kept_data import new_label
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.replication.kept_data import new_label
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.backup import kept_data, pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.catalog import History
@@ -41,6 +39,8 @@ from clussvc.resources.types.postgresql.server.origin import (
     record_origin,
 )
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.guarded import GuardedPath
 
 NEW: Final = "clussvc-new"
 OLD: Final = "clussvc-old"

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.replication.sdk.kept_data import new_label
+from clussvc.plugin.replication.kept_data import new_label
 from clussvc.resources.types.postgresql.backup import kept_data
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import Lineage, history_name, segment_start
 from clussvc.resources.types.postgresql.server.user_access import copy_file
+from clussvc.system.guarded import GuardedPath
 
 
 def keep_diverged_wal(layout: ReplicaLayout, ours: Lineage, fork: int) -> GuardedPath:

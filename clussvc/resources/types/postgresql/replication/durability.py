@@ -1,4 +1,4 @@
-"""The properties and server settings of the durability modes; see :mod:`clussvc.replication.rules.durability`."""
+"""The properties and server settings of the durability modes; see :mod:`clussvc.state.replication.durability`."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
-from clussvc.replication.rules import modes
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.origin import origin_of
 from clussvc.resources.types.postgresql.server.worker import Worker
+from clussvc.state.replication import modes
 
 MODE_PROPERTIES: Final = (
     PropertyInfo(

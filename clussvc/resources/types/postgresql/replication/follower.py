@@ -1,7 +1,7 @@
 """The follower thread of a replica: restarts a demoted server, and keeps the standby connected to the primary.
 
 A replica that has diverged from the primary is repaired only while no commit waits for it. It is then outside the
-synchronous set and cannot be promoted (see :mod:`clussvc.replication.rules.sync_set`). On the primary's branch (see
+synchronous set and cannot be promoted (see :mod:`clussvc.state.replication.sync_set`). On the primary's branch (see
 :mod:`.branches`) it is rewound with pg_rewind, and the discarded WAL is kept. On another branch, its whole data are
 kept, and a base backup takes their place. A data directory of another origin (see :mod:`..server.origin`) is compared
 with the primary before it is connected.
@@ -16,11 +16,9 @@ import threading
 import time
 from typing import Final
 
-from clussvc.linux.guarded import UnsafePathError
-from clussvc.linux.net.neighbours import Neighbour
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.listening import PORT_TAKEN
-from clussvc.resources.types.base import text_property
+from clussvc.plugin.sdk.listening import PORT_TAKEN
+from clussvc.plugin.types.base import text_property
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -45,6 +43,8 @@ from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE, Replay
 from clussvc.resources.types.postgresql.server.timelines import Lineage, remove_histories_after
 from clussvc.resources.types.postgresql.server.user_access import signal_process
+from clussvc.system.guarded import UnsafePathError
+from clussvc.system.net.neighbours import Neighbour
 
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S

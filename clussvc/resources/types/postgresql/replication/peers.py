@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.config.sessions import tool_environment
 from clussvc.resources.types.postgresql.replication.upstream import conninfo_text
 from clussvc.resources.types.postgresql.server import data_directory

@@ -12,7 +12,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.suggestions import command
-from clussvc.resources.types.base import Copies, Resource
+from clussvc.plugin.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout

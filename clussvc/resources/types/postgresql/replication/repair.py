@@ -7,7 +7,7 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.data_changes import report_data_change
+from clussvc.plugin.sdk.data_changes import report_data_change
 from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer
 from clussvc.resources.types.postgresql.server.data_sets import REWINDING, UNPROVEN
 from clussvc.resources.types.postgresql.server.origin import origin_of

@@ -16,9 +16,9 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import NodeOptions
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import update_warning
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.base import update_warning
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in

@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.worker import PrimaryServer
+from clussvc.system.guarded import GuardedPath
 
 GROWTH: Final = 1.1
 """Allows for partly used blocks, and for writes during the copy."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.procfs import all_processes, describe_process, describe_state
+from clussvc.system.process.procfs import all_processes, describe_process, describe_state
 
 STALLED_AFTER_S: Final = 60.0
 PROCESSES_SHOWN: Final = 3

@@ -16,8 +16,8 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.server_tls import ReplicationTls
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Properties, update_warning
+from clussvc.plugin.types.base import Properties, update_warning
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.server.data_directory import running_with, system_identifier, version_of

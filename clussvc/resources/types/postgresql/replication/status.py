@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from clussvc.compat.replica_status import CANNOT_LOWER, RESTART_PENDING
+from clussvc.model.sentences.replica_status import CANNOT_LOWER, RESTART_PENDING
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, PENDING
 from clussvc.resources.types.postgresql.server.connection import Row
 

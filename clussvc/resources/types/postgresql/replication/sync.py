@@ -1,6 +1,6 @@
 """Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names``.
 
-This is the server's part of :mod:`clussvc.replication.sdk.keeper`, which chooses the steps.
+This is the server's part of :mod:`clussvc.plugin.replication.keeper`, which chooses the steps.
 
 **Which replicas count.** A server trusts the WAL positions that a replica reports. A replica that was ahead of this
 primary at its promotion, however, reports positions on another timeline. A replica's application_name therefore
@@ -26,20 +26,16 @@ import time
 from collections.abc import Callable, Collection, Iterable
 from typing import ClassVar, Final
 
-from clussvc.compat.replica_status import IS_PRIMARY
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.replication.rules.durability import CommitRule
-from clussvc.replication.rules.replica_lag import Observation, ReplicaConnection
-from clussvc.replication.rules.statuses import Wording
-from clussvc.replication.rules.sync_set import Names
-from clussvc.replication.sdk.keeper import (
+from clussvc.model.sentences.replica_status import IS_PRIMARY
+from clussvc.plugin.replication.keeper import (
     FAST_POLL_INTERVAL_S,
     FAST_POLL_PERIOD_S,
     RECORD_EVERY_S,
     SyncSetKeeper,
 )
-from clussvc.resources.types.base import Copies, Resource
+from clussvc.plugin.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.config.roles import REWIND_FUNCTIONS
 from clussvc.resources.types.postgresql.replication.blockers import END_EXCESS_COMMITS, END_SLOT_SYNC
 from clussvc.resources.types.postgresql.replication.branches import store_branch
@@ -51,6 +47,10 @@ from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
 from clussvc.resources.types.postgresql.server.connection import Row, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
+from clussvc.state.replication.durability import CommitRule
+from clussvc.state.replication.replica_lag import Observation, ReplicaConnection
+from clussvc.state.replication.statuses import Wording
+from clussvc.state.replication.sync_set import Names
 
 APPLY_TIMEOUT_S: Final = 5.0
 RETURN_TIMEOUT_S: Final = 15.0

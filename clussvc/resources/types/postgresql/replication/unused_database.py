@@ -10,9 +10,9 @@ from __future__ import annotations
 import hashlib
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.shutdown import shutdown_checkpoint
+from clussvc.system.guarded import GuardedPath
 
 RECORD: Final = "initial-wal"
 

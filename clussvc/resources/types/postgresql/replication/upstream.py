@@ -16,8 +16,8 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.model.suggestions import command
-from clussvc.resources.sdk.data_changes import report_data_change
-from clussvc.resources.types.base import Resource, text_property
+from clussvc.plugin.sdk.data_changes import report_data_change
+from clussvc.plugin.types.base import Resource, text_property
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.config.sessions import tool_environment

@@ -12,8 +12,8 @@ import functools
 import threading
 from pathlib import Path
 
-from clussvc.linux.net.refusal import Refusal
-from clussvc.resources.types.base import Resource, text_property
+from clussvc.plugin.types.base import Resource, text_property
+from clussvc.system.net.refusal import Refusal
 
 
 class ClientGate:

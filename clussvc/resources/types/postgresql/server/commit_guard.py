@@ -1,6 +1,6 @@
 """Loads the commit guard into a replicated server, so that a cancelled commit still waits for the synchronous replicas.
 
-``clussvc/native/commit_guard.c`` is its source. It is preloaded by the dynamic linker and not through
+``clussvc/system/native/commit_guard.c`` is its source. It is preloaded by the dynamic linker and not through
 shared_preload_libraries, so no setting removes it, and a server that cannot load it still starts.
 """
 
@@ -10,13 +10,13 @@ import importlib.util
 import os
 from typing import Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.conditions import DURABILITY
-from clussvc.resources.types.base import Resource, update_warning
+from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
 
-MODULE: Final = "clussvc.native._commit_guard"
+MODULE: Final = "clussvc.system.native._commit_guard"
 LIBRARY: Final = "commit-guard.so"
 ACTIVE: Final = "commit-guard.active"
 """The library creates this file when it has found all that it needs in the server."""

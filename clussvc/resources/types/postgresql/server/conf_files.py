@@ -8,8 +8,8 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.connection import literal
+from clussvc.system.guarded import GuardedPath
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 """The file that ALTER SYSTEM writes. It overrides all others."""

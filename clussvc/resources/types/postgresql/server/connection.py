@@ -24,11 +24,11 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import package_hint
-from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.sessions import no_timeouts, session_options
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import package_hint
+from clussvc.system.process.run_as import owner_ids
 
 if TYPE_CHECKING:
     from psycopg.pq.abc import PGconn, PGresult

@@ -15,17 +15,17 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path, PurePath
 from typing import Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.host.distribution import Family, detect
-from clussvc.linux.process.procfs import all_processes
-from clussvc.linux.storage.free_space import free_space
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resource_manager.value_rules import check_absolute
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
 from clussvc.resources.types.postgresql.server.logs.program_output import ControlFields
+from clussvc.state.resources.value_rules import check_absolute
+from clussvc.system.files import sync_directory
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.host.distribution import Family, detect
+from clussvc.system.process.procfs import all_processes
+from clussvc.system.storage.free_space import free_space
 
 INSTALL_ROOT: Final = "/usr/lib/postgresql"
 """Debian and its derivatives have a directory for each major version below this one."""

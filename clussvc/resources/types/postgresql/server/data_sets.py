@@ -16,12 +16,12 @@ import json
 import os
 from typing import Final
 
-from clussvc.linux.files import locked_directory, sync_directory
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.server.data_directory import running_here, version_of
 from clussvc.resources.types.postgresql.server.layout import EXCHANGING, ReplicaLayout
+from clussvc.system.files import locked_directory, sync_directory
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.process.run_as import owner_ids
 
 MARK: Final = ".clussvc-"
 REWINDING: Final = "rewinding"

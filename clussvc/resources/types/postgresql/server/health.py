@@ -12,7 +12,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.connection import (
     LOCKED_OUT,

@@ -9,9 +9,9 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import Distribution, Family
-from clussvc.linux.process.run_as import RunAs
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import Distribution, Family
+from clussvc.system.process.run_as import RunAs
 
 VERSION_TIMEOUT_S: Final = 30.0
 _NOBODY: Final = 65_534

@@ -35,16 +35,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.files import replace_file, sync_directory
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import STILL_RUNNING
+from clussvc.plugin.types.base import STILL_RUNNING
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in
 from clussvc.resources.types.postgresql.server.connection import LOCKED_OUT, REFUSALS, SqlSession, literal
 from clussvc.resources.types.postgresql.server.timelines import remove_unused_placeholders
 from clussvc.resources.types.postgresql.server.user_access import runs_as, signal_process
+from clussvc.system.files import replace_file, sync_directory
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.tree import started_at
 
 ROLE: Final = "clussvc"
 """The database role with which replicas connect to the primary."""

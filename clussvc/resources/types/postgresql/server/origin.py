@@ -16,12 +16,12 @@ import secrets
 from enum import Enum
 from typing import Any, Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
 from clussvc.resources.types.postgresql.server.data_sets import REWINDING
 from clussvc.resources.types.postgresql.server.layout import STANDBY_MARK, ReplicaLayout
+from clussvc.system.guarded import GuardedPath
 
 RECORD: Final = "origin"
 RESOURCE: Final = "resource"

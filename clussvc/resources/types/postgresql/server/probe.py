@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.probes import Activity
-from clussvc.resources.sdk.foreign_processes import is_foreign
+from clussvc.plugin.sdk.foreign_processes import is_foreign
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
+from clussvc.system.guarded import GuardedPath
 
 
 def find_server(directory: GuardedPath) -> str | Activity:

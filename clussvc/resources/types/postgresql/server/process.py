@@ -11,12 +11,10 @@ import time
 from collections.abc import Collection
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
-from clussvc.resources.sdk.listening import ALL_ADDRESSES, require_free, require_listening
-from clussvc.resources.types.base import STILL_RUNNING, Process
+from clussvc.plugin.sdk.listening import ALL_ADDRESSES, require_free, require_listening
+from clussvc.plugin.types.base import STILL_RUNNING, Process
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.manager import ConfigManager
 from clussvc.resources.types.postgresql.config.node_files import restore_node_files
@@ -37,6 +35,8 @@ from clussvc.resources.types.postgresql.server.recovery import wait_while_recove
 from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.system import masking
+from clussvc.system.syscalls import pidfd_open
 
 REASON_LENGTH_MAX: Final = 100
 """The text of a failure is truncated, so its reason must leave room for a command that follows."""

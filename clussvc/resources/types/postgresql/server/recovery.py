@@ -8,11 +8,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
 from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.system.guarded import GuardedPath
 
 T = TypeVar("T")
 

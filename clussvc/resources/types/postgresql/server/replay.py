@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import Lineage, lineage_at

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.migration.config_import import RULE_FILES, read_file, without_settings
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_sets import links_in
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
 
 
 def stray_links(data: GuardedPath, disks: Sequence[GuardedPath]) -> Iterator[str]:

@@ -8,10 +8,10 @@ import struct
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
 from clussvc.resources.types.postgresql.server.user_access import signal_process
+from clussvc.system.guarded import GuardedPath, UnsafePathError
 
 _STATE: Final = struct.Struct("=16xI")
 """The state in pg_control follows the system identifier and two version numbers."""

@@ -13,8 +13,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.replicas import WalPosition
+from clussvc.system.guarded import GuardedPath
 
 PLACEHOLDER: Final = "# The cluster skipped this timeline number.\n"
 _ENTRY: Final = re.compile(r"^[ \t]*(\d+)\t([0-9A-Fa-f]+)/([0-9A-Fa-f]+).*\n?", re.MULTILINE)

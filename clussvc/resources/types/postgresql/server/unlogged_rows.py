@@ -19,16 +19,16 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.shutdown import is_shut_down, shutdown_checkpoint
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, parse_history, read_history
+from clussvc.system.files import sync_directory
+from clussvc.system.guarded import GuardedPath
 
 RECORD: Final = "unlogged"
 KEPT: Final = "pgsql_tmp.kept."

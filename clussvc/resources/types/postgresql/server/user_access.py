@@ -15,11 +15,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO, Final
 
-from clussvc.linux.files import sync_directory
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.run_as import owner_ids
-from clussvc.linux.syscalls import memfd_create, pidfd_open, pidfd_send_signal
 from clussvc.model.errors import ClusterError
+from clussvc.system.files import sync_directory
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.run_as import owner_ids
+from clussvc.system.syscalls import memfd_create, pidfd_open, pidfd_send_signal
 
 COPY_BYTES_MAX: Final = 1 << 30
 """The size of the largest WAL segment."""

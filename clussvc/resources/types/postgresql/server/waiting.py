@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import fields_of
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 
 T = TypeVar("T")
 

@@ -10,8 +10,8 @@ from typing import ClassVar, Final, Protocol, TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Resource, values_of
+from clussvc.plugin.types.base import Resource, values_of
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.server.connection import REFUSALS
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import Lineage

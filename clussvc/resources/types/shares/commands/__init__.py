@@ -7,20 +7,20 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from clussvc.resources.types.shares import requests
-from clussvc.resources.types.shares.commands import membership
-from clussvc.resources.types.shares.operations.jobs import Server, failure, find_server, run_job
-from cluster_cli.commands import common
-from cluster_cli.commands.actions import Action, console_actions
-from cluster_cli.commands.cards import Card, resource_cards
-from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query, together
-from cluster_cli.commands.kinds import (
+from clussvc.plugin.commands.actions import Action, console_actions
+from clussvc.plugin.commands.cards import Card, resource_cards
+from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query, together
+from clussvc.plugin.commands.kinds import (
     FILE,
     RESOURCE,
     Word,
 )
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session, UsageError
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session, UsageError
+from clussvc.resources.types.shares import requests
+from clussvc.resources.types.shares.commands import membership
+from clussvc.resources.types.shares.operations.jobs import Server, failure, find_server, run_job
+from cluster_cli.commands import common
 
 _SERVER: Final = argument("server", RESOURCE)
 _ACCOUNT: Final = argument("account", Word("account"))

@@ -6,13 +6,14 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from clussvc.api.requests import Change, Start
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations.jobs import Server
 from cluster_cli import commands
-from cluster_cli.commands import common, secret_values
-from cluster_cli.inputs.lists import split_list
-from cluster_cli.output.render import Screen
-from cluster_cli.session import Session
+from cluster_cli.commands import common
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview

@@ -15,14 +15,14 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import locked_directory, read_record, write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.server import Values, listed
-from clussvc.resources.types.base import Finished, Resource, update_warning
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.sdk.server import Values, listed
+from clussvc.plugin.types.base import Finished, Resource, update_warning
+from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.domain.member import read_findings
 from clussvc.resources.types.shares.domain.tools import ETC, Tools, linked_run_directory
+from clussvc.system.files import locked_directory, read_record, write_atomically
 
 SIDS: Final = "account-sids.json"
 LOOKUP_TIMEOUT_MS: Final = 3_000

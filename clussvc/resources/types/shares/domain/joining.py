@@ -11,15 +11,15 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.shares.domain import dns_tombstone, keytab, membership
 from clussvc.resources.types.shares.domain import tools as samba
 from clussvc.resources.types.shares.domain.accounts import SIDS
 from clussvc.resources.types.shares.domain.controllers import Controller, find_controller, require_same_time
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.values.domains import KEYTAB, DomainSettings, IdMapping, parse_range
+from clussvc.system.files import sync_directory
 
 SYSTEM_PYTHON: Final = "/usr/bin/python3"
 JOIN_TIMEOUT_S: Final = 120.0

@@ -14,11 +14,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import locked_directory, write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.shares.domain import tools as samba
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.values.domains import KEYTAB
+from clussvc.system.files import locked_directory, write_atomically
 
 SERVICES: Final = ("host", "cifs", "nfs")
 KEY_LENGTHS: Final = {18: 32, 17: 16, 23: 16}

@@ -18,15 +18,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import read_record, short_path
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import Process, Resource, update_warning, values_of
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.base import Process, Resource, update_warning, values_of
+from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.shares.domain import membership, namespace, supervisor
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.domain.tools import Tools, missing_packages
 from clussvc.resources.types.shares.values.domains import PROPERTIES, settings_of
+from clussvc.system.files import read_record, short_path
 
 WINBIND_WAIT_MS: Final = 5_000
 """How long a start waits for winbindd to listen. After that the server goes online without it."""

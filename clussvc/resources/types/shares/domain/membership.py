@@ -13,12 +13,12 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.server import listed
+from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.shares.values import samba_settings
 from clussvc.resources.types.shares.values.domains import DomainSettings, IdMapping
+from clussvc.system.files import write_atomically
 
 RECORD: Final = "domain.json"
 KRB5_CONF: Final = "krb5.conf"

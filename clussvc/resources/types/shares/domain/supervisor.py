@@ -23,13 +23,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.process.tree import descendants, list_processes
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.shares.domain import keytab, membership
 from clussvc.resources.types.shares.domain.controllers import Controller, find_controller, require_same_time
 from clussvc.resources.types.shares.domain.tools import TIMED_OUT, Tools, last_line
+from clussvc.system.files import replace_file
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.process.tree import descendants, list_processes
 
 FINDINGS: Final = "findings.json"
 SUBJECTS: Final = ("winbind", "keytab", "domain")

@@ -16,17 +16,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import read_or_empty
-from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.host.distribution import detect
-from clussvc.linux.syscalls import memfd_create
-from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.sdk.paths import require_root_only
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.paths import require_root_only
+from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.shares.domain import namespace
 from clussvc.resources.types.shares.domain.membership import KRB5_CONF, Membership
 from clussvc.resources.types.shares.smb_conf import global_section
 from clussvc.resources.types.shares.values.domains import is_address
+from clussvc.system.files import read_or_empty
+from clussvc.system.guarded import GuardedPath
+from clussvc.system.host.distribution import detect
+from clussvc.system.syscalls import memfd_create
 
 SOCKET_DIRECTORY: Final = "/run/samba/winbindd"
 """Where the Samba of Debian, Ubuntu, Fedora, RHEL and SUSE looks for winbindd."""

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.resource_manager.hooks.paths import escape_problem
-from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort, Verdict, Violation
-from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
-from clussvc.resources.sdk.change_checks import access_verdicts
-from clussvc.resources.sdk.paths import addresses
-from clussvc.resources.types.base import ResourceType
+from clussvc.plugin.sdk.change_checks import access_verdicts
+from clussvc.plugin.sdk.paths import addresses
+from clussvc.plugin.types.base import ResourceType
 from clussvc.resources.types.shares.nfs.exports import open_exports
 from clussvc.resources.types.shares.nfs.openings import nfs_openings
 from clussvc.resources.types.shares.nfs.rpc import LOCK_PORT, MOUNT_PORT, NFS_PORT, PORTMAP_PORT
 from clussvc.resources.types.shares.overlaps import cache_conflicts, exposed_secrets, overlap_warnings
+from clussvc.state.hooks.paths import escape_problem
+from clussvc.state.hooks.results import HostNeeds, HostServer, OpenPort, Verdict, Violation
+from clussvc.state.hooks.views import Change, NodeView, ResourceView
 
 
 class NfsType(ResourceType):

@@ -19,12 +19,12 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import Remark
-from clussvc.resources.types.base import Resource
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.shares.nfs.access import HOST_NAME, Kind, Level, Rights, Rule, restricts
+from clussvc.system.files import write_atomically
 
 TABLE: Final = "hosts.json"
 WAIT_S: Final = 2.0

@@ -8,10 +8,10 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.sdk.tcp_check import first_reply
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.sdk.tcp_check import first_reply
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.shares.nfs import rpc
 from clussvc.resources.types.shares.nfs.access import (
     Kind,

@@ -5,7 +5,7 @@ Ganesha then runs with that server's winbindd, so that a domain user has the sam
 
 from __future__ import annotations
 
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.smb_server import server_at
 

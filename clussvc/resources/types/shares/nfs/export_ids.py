@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
 
 TABLE: Final = "exports.json"
 OLD_CONFIGURATION: Final = "ganesha.conf"

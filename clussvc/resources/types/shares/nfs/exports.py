@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.resource_manager.hooks.results import Violation
-from clussvc.resource_manager.hooks.views import ResourceView, Values
 from clussvc.resources.types.shares.nfs.access import Level, Rule, from_exports, parse_flavors
 from clussvc.resources.types.shares.nfs.common import access_of, items, kernel_rules
 from clussvc.resources.types.shares.nfs.properties import shares
+from clussvc.state.hooks.results import Violation
+from clussvc.state.hooks.views import ResourceView, Values
 
 GANESHA, KERNEL = "NFS Share", "Kernel NFS Share"
 _OWN_LISTS: Final = {GANESHA: "ShareAccess", KERNEL: "Clients"}

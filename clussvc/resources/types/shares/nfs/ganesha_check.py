@@ -13,12 +13,12 @@ import sys
 from dataclasses import replace
 from typing import Final
 
-from clussvc.linux import without_ipv6
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.shares.nfs.export_ids import Export
 from clussvc.resources.types.shares.nfs.ganesha_conf import Instance, render
 from clussvc.resources.types.shares.nfs.properties import ServerProperties
+from clussvc.system import without_ipv6
 
 PROGRAM: Final = "ganesha.nfsd"
 WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import write_atomically
-from clussvc.linux.guarded import GuardedPath
+from clussvc.system.files import write_atomically
+from clussvc.system.guarded import GuardedPath
 
 KEYTAB_MAGIC: Final = b"\x05\x02"
 KEYTAB_BYTES_MAX: Final = 1 << 20

@@ -7,7 +7,7 @@ from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file, sync_directory
+from clussvc.system.files import replace_file, sync_directory
 
 DIRECTORY: Final = "nsm"
 STATE_NUMBER: Final = "state"

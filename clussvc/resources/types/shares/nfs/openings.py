@@ -5,9 +5,8 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator, Sequence
 
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resources.sdk.change_checks import lifted_restriction, opening
-from clussvc.resources.sdk.server import Values
+from clussvc.plugin.sdk.change_checks import lifted_restriction, opening
+from clussvc.plugin.sdk.server import Values
 from clussvc.resources.types.shares.nfs.access import (
     FLAVORS,
     NO_ADDRESS,
@@ -20,6 +19,7 @@ from clussvc.resources.types.shares.nfs.access import (
 )
 from clussvc.resources.types.shares.nfs.common import access_of, items
 from clussvc.resources.types.shares.nfs.properties import shares
+from clussvc.state.hooks.results import Verdict
 
 _Lists = dict[str, tuple[str, Sequence[Rule]]]
 _NUMERIC = frozenset((Kind.ADDRESS, Kind.NETWORK))

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.shares.nfs.access import Rule, from_exports, parse_flavors
 from clussvc.resources.types.shares.nfs.common import MANAGE_GROUPS, ROOT_ACCESS, STATE_DIRECTORY, access_of, items
 from clussvc.resources.types.shares.nfs.settings import Setting, server_setting, share_setting

@@ -19,10 +19,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.files import replace_file
 from clussvc.resources.types.shares.nfs import rpc
 from clussvc.resources.types.shares.nfs.lock_clients import KEEP_S, LockClients, canonical
 from clussvc.resources.types.shares.nfs.rpc_services import GETPORT, PROTOCOLS, SM_NOTIFY, Caller, RpcServices
+from clussvc.system.files import replace_file
 
 NLM_SM_NOTIFY: Final = 16
 RETRY_S: Final = 0.5

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.sdk.paths import private_run_directory
-from clussvc.resources.types.base import Resource
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.sdk.paths import private_run_directory
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.nfs import rpc
 from clussvc.resources.types.shares.nfs.properties import ServerProperties

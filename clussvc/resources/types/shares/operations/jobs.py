@@ -6,8 +6,8 @@ import json
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.shares import requests
 
 Server = Mapping[str, Any]

@@ -11,13 +11,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.api.engine import waits
+from clussvc.api.engine.cluster import Aborted, Cluster, Failed, WaitState
+from clussvc.api.engine.kind import Kind, Plan, Planner, Step
+from clussvc.api.engine.run import Run
 from clussvc.api.requests import Change, plain
 from clussvc.api.support.arguments import assigned
 from clussvc.model.win32 import Win32
-from clussvc.operations import waits
-from clussvc.operations.cluster import Aborted, Cluster, Failed, WaitState
-from clussvc.operations.kind import Kind, Plan, Planner, Step
-from clussvc.operations.run import Run
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations import properties
 from clussvc.resources.types.shares.operations.jobs import Server, failure, find_server, owner_of, run_job

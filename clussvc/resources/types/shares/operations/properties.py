@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from clussvc import api
+from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
 from clussvc.model.win32 import Win32
-from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations.jobs import Server, failure
 from clussvc.resources.types.shares.values import domains

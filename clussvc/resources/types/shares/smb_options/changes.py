@@ -6,14 +6,14 @@ import re
 from collections.abc import Iterable, Iterator
 
 from clussvc.model.security.access_lists import NOBODY
-from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict, Violation
-from clussvc.resource_manager.hooks.views import Change, ResourceView
-from clussvc.resources.sdk.change_checks import access_verdicts, opening
-from clussvc.resources.sdk.paths import RUNTIME_ROOT
+from clussvc.plugin.sdk.change_checks import access_verdicts, opening
+from clussvc.plugin.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings
 from clussvc.resources.types.shares.preload import SYNCOPS_DIRECTORY
 from clussvc.resources.types.shares.smb_options.openings import smb_openings
 from clussvc.resources.types.shares.values.samba_settings import by_key, cancellations
+from clussvc.state.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict, Violation
+from clussvc.state.hooks.views import Change, ResourceView
 
 
 def samba_needs(resource: ResourceView) -> HostNeeds:

@@ -12,13 +12,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.config_check import Remark
-from clussvc.resources.sdk.server_checks import rejection
-from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.needs import package_hint
+from clussvc.plugin.sdk.server_checks import rejection
+from clussvc.plugin.types.config_check import Trial
+from clussvc.plugin.types.needs import package_hint
 from clussvc.resources.types.shares.smb_options.lines import HANGS_ON_FLUSH, SYNC_MODULE, needed_modules, writes_through
 from clussvc.resources.types.shares.smb_options.properties import Values, cancelled, settings_of
+from clussvc.system.guarded import GuardedPath
 
 BUILD_OPTIONS_TIMEOUT_S: Final = 10.0
 _NEED_ATTRIBUTES: Final = ("WindowsAcls", "Streams", "MacClients")

@@ -11,9 +11,9 @@ import re
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.base import Resource
+from clussvc.plugin.types.base import Resource
+from clussvc.system.files import write_atomically
 
 RECORD: Final = "netbios-name"
 

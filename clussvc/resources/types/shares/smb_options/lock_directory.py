@@ -15,8 +15,8 @@ import stat
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.guarded import GuardedPath
-from clussvc.resources.sdk.paths import RUNTIME_ROOT
+from clussvc.plugin.sdk.paths import RUNTIME_ROOT
+from clussvc.system.guarded import GuardedPath
 
 NAMES: Final = ("lock", "cache", "ncalrpc")
 

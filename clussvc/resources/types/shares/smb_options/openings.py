@@ -7,11 +7,11 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.security.access_lists import NOBODY, mistyped_network
-from clussvc.resource_manager.hooks.results import Verdict
-from clussvc.resources.sdk.change_checks import lifted_restriction, opening
+from clussvc.plugin.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.smb_options.properties import Values, settings_of
 from clussvc.resources.types.shares.values.samba_settings import by_key, is_read_only, key_of
+from clussvc.state.hooks.results import Verdict
 
 _Lines = Mapping[str, str]
 _REMEDY: Final = "list who has access, or write Security=Everyone,grant,C to open the share"

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.server import listed
-from clussvc.resources.type_info import PropertyInfo
+from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.shares.values import samba_settings
 from clussvc.resources.types.shares.values.samba_settings import ACCESS_LISTS, key_of, split
 

@@ -6,8 +6,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import Remark
-from clussvc.resources.types.base import Resource
-from clussvc.resources.types.config_check import Trial
+from clussvc.plugin.types.base import Resource
+from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.shares.smb_conf import global_section
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.properties import SERVER_PROPERTIES, Values, settings_of

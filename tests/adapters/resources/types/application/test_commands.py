@@ -6,12 +6,12 @@ import sys
 
 import pytest
 
-from clussvc.deployment.node import launcher
-from clussvc.deployment.node.records import Job
-from clussvc.linux.process.limits import limit_problem
-from clussvc.linux.process.tree import started_at
 from clussvc.model.monitor_messages import ResourceSpec, secret_names_entry
 from clussvc.model.user_input.config_files import ConfigFile
+from clussvc.rollouts.deployment.node import launcher
+from clussvc.rollouts.deployment.node.records import Job
+from clussvc.system.process.limits import limit_problem
+from clussvc.system.process.tree import started_at
 from tests.waiting import wait_until
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

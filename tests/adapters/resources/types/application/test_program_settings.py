@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.process.limits import CPU, MEMORY, limit_problem
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
     RESTART_PENDING_KEY,
@@ -28,9 +27,10 @@ from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.config_files import ConfigFile
-from clussvc.resources.sdk.output_tail import with_output
-from clussvc.resources.sdk.sockets.check_socket import check_now
-from clussvc.service.resource_types.standalone_monitor import COMMAND
+from clussvc.plugin.monitor_link.standalone_monitor import COMMAND
+from clussvc.plugin.sdk.output_tail import with_output
+from clussvc.plugin.sdk.sockets.check_socket import check_now
+from clussvc.system.process.limits import CPU, MEMORY, limit_problem
 from tests.adapters.resources.conftest import Driver, alive, read_pid, spec, wait_until
 
 ONLINE, FAILED = ResourceState.ONLINE, ResourceState.FAILED

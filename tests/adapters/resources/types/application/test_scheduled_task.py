@@ -12,8 +12,8 @@ import pytest
 from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, TakeOffline, TerminateResource
 from clussvc.model.programs.task_runs import RUN_REQUEST, RUNS, TaskRecord
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.resources.sdk.cron import CronSchedule
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.sdk.cron import CronSchedule
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.application.scheduled_task import ScheduledTask
 from clussvc.resources.types.application.settings import unenforceable_limits
 from tests.adapters.resources.conftest import alive, read_pid, spec

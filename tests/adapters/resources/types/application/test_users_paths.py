@@ -14,20 +14,20 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.deployment.node.private_files import private_files
-from clussvc.linux import archives
-from clussvc.linux.process.launch import Launch
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import CheckpointSpec, ResourceLogged
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.jobs import Job
-from clussvc.resources.sdk.probing import ProbedResource
+from clussvc.plugin.jobs import Job
+from clussvc.plugin.sdk.probing import ProbedResource
+from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.application import file_writer
 from clussvc.resources.types.application.program import node_problems
-from clussvc.resources.types.config_check import Trial
+from clussvc.rollouts.deployment.node.private_files import private_files
 from clussvc.service.queries.resource_logs.log_file import LogFile
+from clussvc.system import archives
+from clussvc.system.process.launch import Launch
 from tests.adapters.resources.conftest import spec, wait_until
 from tests.adapters.resources.types.application.test_program_settings import failure_of, file
 

@@ -4,8 +4,8 @@ import json
 import subprocess
 import sys
 
-from clussvc import codec
-from clussvc.deployment.node import launcher
+from clussvc.rollouts.deployment.node import launcher
+from clussvc.system import codec
 from tests.adapters.resources.types.application.test_commands import file, job
 from tests.adapters.resources.types.container import image_registry
 from tests.adapters.resources.types.container.test_container import image, left, real  # noqa: F401
@@ -20,7 +20,7 @@ def test_the_image_is_pulled_and_no_container_is_left(machine, site, image, tmp_
         request = json.dumps(
             codec.to_plain(job("/busybox", "sh", "-c", script, Image="127.0.0.1:5000/app:2", **values))
         )
-        argv = [*machine[0], sys.executable, "-m", "clussvc.deployment.node.main", record.directory]
+        argv = [*machine[0], sys.executable, "-m", "clussvc.rollouts.deployment.node.main", record.directory]
         subprocess.run(argv, input=request, text=True, check=True)
         assert (left(site)[1:], site.run("podman", "ps", "--all", "--quiet")) == ([], "")
         assert not record.private.exists()

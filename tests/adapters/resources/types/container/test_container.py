@@ -14,7 +14,7 @@ import pytest
 
 from clussvc.model.monitor_messages import OpenResource, ResourceLogged
 from clussvc.monitor.logs.store import StoredLog, store_directory
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.container import selinux
 from clussvc.resources.types.container.container import PODMAN, Container
 from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
@@ -138,8 +138,8 @@ def ask(site, expression, **values):
     code = (
         "from clussvc.resources.types.container.container import Container;"
         "from clussvc.model.resources.probes import ResourceProbe;"
-        "from clussvc.resources.sdk.probing import run_probes;"
-        "from clussvc.resources.types.config_check import ConfigCheck, run_check;"
+        "from clussvc.plugin.sdk.probing import run_probes;"
+        "from clussvc.plugin.types.config_check import ConfigCheck, run_check;"
         f"values = {complete_private(Container.info, values)!r}; print({expression})"
     )
     return site.run(sys.executable, "-c", code)

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage.loop_devices import devices_of
 from clussvc.model.monitor_messages import TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState
+from clussvc.system.storage.loop_devices import devices_of
 from tests.adapters.resources.conftest import COMMAND, SLOWNESS, WAIT_S, Driver, spec, wait_until
 
 MAKERS = {

@@ -16,12 +16,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage import volumes
-from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
+from clussvc.system.storage import volumes
+from clussvc.system.storage.reserved_disks import reports_reservations
 from tests.adapters.quorum import kernel_target
 from tests.adapters.resources.conftest import COMMAND, Driver, wait_until
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops

@@ -8,7 +8,7 @@ import pytest
 
 from clussvc.model.resources.config_check import split_remarks
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.resources.types.config_check import ConfigCheck, run_check
+from clussvc.plugin.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.resources.types.disk.machine import needs, needs_loops
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage.file_systems import is_free
-from clussvc.linux.storage.mounts import mounts
 from clussvc.model.monitor_messages import EventReported, TerminateResource
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
+from clussvc.system.storage.file_systems import is_free
+from clussvc.system.storage.mounts import mounts
 from tests.adapters.resources.conftest import spec
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
 from tests.adapters.resources.types.ocf.test_clones import modprobe
@@ -266,7 +266,7 @@ def test_a_repair_by_the_agent_filesystem_is_an_event(modprobe: None, machine: M
 
 RELEASE_WITH_AN_OPEN_FILE = """
 import sys
-from clussvc.linux.storage import unmounting
+from clussvc.system.storage import unmounting
 unmounting.RELEASE_TIMEOUT_S = 0
 with open(f"{sys.argv[2]}/file", "w"):
     unmounting.release(unmounting.MountedDisk(device=sys.argv[1], point=sys.argv[2]), grace_s=0, warn=print)

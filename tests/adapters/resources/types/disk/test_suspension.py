@@ -22,7 +22,7 @@ import pytest
 
 from clussvc.model.monitor_messages import MonitorDied, ResourceSpec, TerminateResource
 from clussvc.model.states import ResourceState
-from clussvc.resources.types.base import suspension_obstacle_of
+from clussvc.plugin.types.base import suspension_obstacle_of
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.resources.conftest import WAIT_S, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable

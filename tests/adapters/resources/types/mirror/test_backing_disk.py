@@ -7,8 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.storage import drbd
-from clussvc.replication.rules.mirror import Trust
 from clussvc.resources.types.mirror.backing_disk import (
     DiskRecord,
     file_system_uuid,
@@ -17,6 +15,8 @@ from clussvc.resources.types.mirror.backing_disk import (
     problem_with,
     read_label,
 )
+from clussvc.resources.types.mirror.rules import Trust
+from clussvc.system.storage import drbd
 from tests.loop_devices import ATTACH_LOOP
 
 pytestmark = pytest.mark.root

@@ -8,13 +8,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.linux.storage import drbd
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import MirrorView, WalHistory
-from clussvc.replication.rules.mirror import Disk, DrbdState, Link
-from clussvc.resources.types.base import Copies
+from clussvc.plugin.types.base import Copies
 from clussvc.resources.types.mirror import backing_disk, local_mirror, mirrored_disk, owner
+from clussvc.resources.types.mirror.rules import Disk, DrbdState, Link
 from clussvc.resources.types.mirror.settings import Settings
+from clussvc.system.storage import drbd
 
 MIRROR_ID = "0123abcd"
 SIZE_BYTES = 8 << 20

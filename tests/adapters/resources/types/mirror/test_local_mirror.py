@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.replication.rules.mirror import Disk, DrbdState
 from clussvc.resources.types.mirror import local_mirror
+from clussvc.resources.types.mirror.rules import Disk, DrbdState
 
 
 @pytest.mark.parametrize(

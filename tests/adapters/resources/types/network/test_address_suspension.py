@@ -17,7 +17,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.net.expiring_address import LIFETIME_S
 from clussvc.model.monitor_messages import (
     DeadmanFired,
     EverythingTerminated,
@@ -27,6 +26,7 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
+from clussvc.system.net.expiring_address import LIFETIME_S
 from tests.adapters.resources.conftest import WAIT_S, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
 from tests.adapters.resources.types.network import test_ip_address

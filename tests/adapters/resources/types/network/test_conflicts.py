@@ -23,7 +23,7 @@ ADDRESSES = {
 }
 PROBE = """
 import ipaddress, sys
-from clussvc.linux.net import arp, ndp, rtnetlink
+from clussvc.system.net import arp, ndp, rtnetlink
 link, address = next(link for link in rtnetlink.links() if link.name == "eth0"), ipaddress.ip_address(sys.argv[1])
 listener = arp.ArpListener("eth0", link.hardware, address) if address.version == 4 else ndp.NdpListener(link, address)
 listener.probe()

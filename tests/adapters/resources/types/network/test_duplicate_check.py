@@ -8,15 +8,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.linux.net.conflicts import CHECK_S
 from clussvc.model.settings import FAST, LAN, LOOPBACK, WAN, Timing
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.types.network.duplicate_check import CheckDuration
+from clussvc.system.net.conflicts import CHECK_S
 from tests.adapters.resources.types.network.test_ip_address import cabled, ip, pytestmark  # noqa: F401
 
 FIND = """
 from ipaddress import ip_address
-from clussvc.linux.net import arp, ndp, rtnetlink
+from clussvc.system.net import arp, ndp, rtnetlink
 link = next(link for link in rtnetlink.links() if link.name == "eth0")
 for duration_s in (0.003, 0):
     print(arp.find_duplicate(link.name, link.hardware, (), ip_address("10.77.0.100"), duration_s) or "none")

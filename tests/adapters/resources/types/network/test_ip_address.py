@@ -14,7 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.net.conflicts import ANNOUNCEMENT_DELAYS_S
 from clussvc.model.monitor_messages import (
     DeadmanFired,
     EventReported,
@@ -25,6 +24,7 @@ from clussvc.model.monitor_messages import (
     TakeOffline,
 )
 from clussvc.model.states import ResourceState
+from clussvc.system.net.conflicts import ANNOUNCEMENT_DELAYS_S
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 
 pytestmark = [
@@ -37,7 +37,7 @@ pytestmark = [
 VIP = "10.77.0.100"
 WHO_ANSWERS = f"""
 import ipaddress
-from clussvc.linux.net import arp, rtnetlink
+from clussvc.system.net import arp, rtnetlink
 link = next(link for link in rtnetlink.links() if link.name == "eth0")
 with arp.ArpListener(link.name, link.hardware, ipaddress.IPv4Address("{VIP}")) as listener:
     for _ in range(3):

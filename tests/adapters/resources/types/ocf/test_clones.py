@@ -21,8 +21,8 @@ from clussvc.model.monitor_messages import (
     SyncSetRequested,
 )
 from clussvc.model.resources.switchover import PrimaryView
-from clussvc.resources.sdk.sockets.service_client import NOT_FOUND, SOCKET_NAME
-from clussvc.resources.sdk.validation import call_check
+from clussvc.plugin.sdk.sockets.service_client import NOT_FOUND, SOCKET_NAME
+from clussvc.plugin.sdk.validation import call_check
 from clussvc.resources.types.ocf import clones, crm_shims
 from clussvc.resources.types.ocf.program import find_agent
 from tests.adapters.resources.conftest import spec

@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import CreateResource
-from clussvc.linux.host import pacemaker
 from clussvc.model.resources.clone_state import CloneState, DataPosition, Member, Role
-from clussvc.resources.sdk.sockets.service_link import connect
+from clussvc.plugin.sdk.sockets.service_link import connect
 from clussvc.resources.types.ocf.cold_start import expire_score, newest_nodes
 from clussvc.service.agents.server import AgentServer
+from clussvc.state.updates import CreateResource
+from clussvc.system.host import pacemaker
 from tests.cli.fake_access import FakeAccess
 
 

@@ -13,9 +13,9 @@ import pytest
 from clussvc.model.monitor_messages import CloseResource, OpenResource, ResourceLogged, TakeOffline, TerminateResource
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.validation import call_check, call_ready
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.config_check import ConfigCheck, run_check
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_check, call_ready
+from clussvc.plugin.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.ocf import crm_shims, program
 from clussvc.resources.types.ocf.ocf_agent import OcfAgent
 from tests.adapters.resources.conftest import WAIT_S, Driver, alive, read_pid, spec, wait_until

@@ -7,14 +7,14 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import CreateGroup, CreateResource, NodeDown, NodeUp, OnlineGroup, SetNodeAttributes
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.resources.node_attributes import ATTRIBUTES_MAX, VALUE_LENGTH_MAX
 from clussvc.model.view import PeerView
-from clussvc.resources.sdk.sockets.service_link import DISCONNECTED, connect
+from clussvc.plugin.sdk.sockets.service_link import DISCONNECTED, connect
 from clussvc.resources.types.ocf.crm_shims import install_shims
 from clussvc.service.agents.attribute_writer import AttributeWriter
 from clussvc.service.agents.server import AgentServer
+from clussvc.state.updates import CreateGroup, CreateResource, NodeDown, NodeUp, OnlineGroup, SetNodeAttributes
 from tests.cli.fake_access import FakeAccess
 
 

@@ -11,10 +11,10 @@ import pytest
 from clussvc.model.monitor_messages import CheckpointSpec, ProviderSpec
 from clussvc.model.programs.task_runs import BEGUN
 from clussvc.model.resources.server_tls import ServerIdentity
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import built_in_type
+from clussvc.plugin.commands.templates import SCRIPTS
+from clussvc.plugin.sdk.catalogue import built_in_type
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.vm.virtual_machine import QEMU
-from cluster_cli.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import FIRST
 from tests.lab.vm_guest import Guest
 from tests.programs import usable

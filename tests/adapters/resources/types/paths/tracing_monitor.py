@@ -62,7 +62,7 @@ class Trace:
 
 
 def issue_without_a_node(_monitor, identity):
-    from clussvc.comms.key_ring import KeyRing
+    from clussvc.consensus.transport.key_ring import KeyRing
     from clussvc.service.pki.server_certificates import server_certificate
 
     return server_certificate(KeyRing("", {"heartbeat.key": bytes(16), "other.key": b"", "former.key": b""}), identity)

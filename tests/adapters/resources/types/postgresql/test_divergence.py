@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.resources.types.base import Copies
+from clussvc.plugin.types.base import Copies
 from clussvc.resources.types.postgresql.replication import sync
 from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, may_be_damaged

@@ -6,11 +6,11 @@ import threading
 
 import pytest
 
-from clussvc.linux.syscalls import boottime_s
-from clussvc.resources.sdk.figures import publish, read_figures
+from clussvc.plugin.metrics import publish, read_figures
 from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SAMPLES_MAX, LagMeter, ServerState
 from clussvc.service.queries import figures
+from clussvc.system.syscalls import boottime_s
 from tests.unit.groups.samples import N1, N2, node
 
 HOUR_MS = 3_600_000

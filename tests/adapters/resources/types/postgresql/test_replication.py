@@ -29,8 +29,8 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.states import ResourceState
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.postgresql.replication.sync import priorities_in, standby_names
 from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout

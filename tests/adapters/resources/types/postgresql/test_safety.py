@@ -25,7 +25,7 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.states import ResourceState
 from clussvc.monitor.logs.store import store_directory
-from clussvc.resources.types.config_check import ConfigCheck, run_check
+from clussvc.plugin.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.postgresql.server import health
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of

@@ -14,7 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import (
     LogLevel,
     OpenResource,
@@ -29,12 +28,13 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.validation import call_check, call_ready
-from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.config_check import ConfigCheck, run_check
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.validation import call_check, call_ready
+from clussvc.plugin.types.config_check import ConfigCheck, run_check
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.postgresql.server.data_directory import space_shortage
 from clussvc.resources.types.postgresql.server.logs.server_log import FILE_BYTES_MAX
+from clussvc.system.guarded import GuardedPath
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 from tests.ports import free_port
 
@@ -48,7 +48,7 @@ pytestmark = [pytest.mark.suite("adapters"), needs_postgresql]
 
 SCRIPT = """
 import contextlib, os, signal
-from clussvc.resources.types.needs import missing
+from clussvc.plugin.types.needs import missing
 
 def ready(values):
     return missing(programs=[values["Programs"] + "/postgres"], users=["postgres"], ports=[values["Port"]])

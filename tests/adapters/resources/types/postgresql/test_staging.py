@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.replication.restore_tests import scratch
+from clussvc.plugin.replica_admin.restore_tests import scratch
 from clussvc.resources.types.postgresql.backup import examination, pgbackrest, staging
 from clussvc.resources.types.postgresql.jobs import backup, restore
 from clussvc.resources.types.postgresql.jobs.job import Job

@@ -5,8 +5,8 @@ from __future__ import annotations
 import signal
 import subprocess
 
-from clussvc.linux.process.procfs import describe_state
 from clussvc.resources.types.postgresql.replication.stall import STALLED_AFTER_S, StallWatch, Step
+from clussvc.system.process.procfs import describe_state
 from tests.waiting import wait_until
 
 

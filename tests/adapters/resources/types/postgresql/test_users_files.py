@@ -16,10 +16,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
-from clussvc.linux.guarded.path import READ_BYTES_MAX
-from clussvc.linux.host.distribution import detect
-from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import kept_data, pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
@@ -34,6 +30,10 @@ from clussvc.resources.types.postgresql.replication import blockers
 from clussvc.resources.types.postgresql.server import data_sets, installation, shutdown
 from clussvc.resources.types.postgresql.server.connection import driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.system.guarded import GuardedPath, UnsafePathError
+from clussvc.system.guarded.path import READ_BYTES_MAX
+from clussvc.system.host.distribution import detect
+from clussvc.system.process.tree import started_at
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="files of another user need root")

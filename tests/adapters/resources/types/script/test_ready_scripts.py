@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from clussvc.model.monitor_messages import ResourceLogged
+from clussvc.plugin.commands.templates import SCRIPTS
 from clussvc.resources.types.script.generic_script import GenericScript
-from cluster_cli.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import FIRST, SECOND, needs, refusal
 from tests.waiting import wait_until
 

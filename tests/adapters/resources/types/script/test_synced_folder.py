@@ -14,7 +14,7 @@ import pytest
 
 from clussvc.model.monitor_messages import BringOnline, OpenResource, WarningChanged
 from clussvc.model.states import ResourceState
-from cluster_cli.templates import SCRIPTS
+from clussvc.plugin.commands.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import needs
 from tests.waiting import wait_until
 

@@ -27,8 +27,8 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.validation import call_check, call_ready
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.sdk.validation import call_check, call_ready
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.shares.file_share import FileShare
 from clussvc.resources.types.shares.smb_server import SmbServer
 from tests.adapters.resources.conftest import COMMAND, Driver, alive, marked, spec, wait_until

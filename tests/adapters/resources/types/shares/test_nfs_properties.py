@@ -138,7 +138,7 @@ def test_version_3_is_refused_where_it_cannot_be_served(monkeypatch, tmp_path, o
     taken.add(rpc.PORTMAP_PORT)
     assert typed("3", "4").startswith("Versions: port 111 is in use") and "" == typed("4")
     taken.clear()
-    monkeypatch.setattr(preload, "RPCBIND_REDIRECT", "clussvc.native._absent")
+    monkeypatch.setattr(preload, "RPCBIND_REDIRECT", "clussvc.system.native._absent")
     assert "_absent is missing" in typed("3")
 
 

@@ -27,8 +27,8 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
 )
 from clussvc.model.states import ResourceState
-from clussvc.resources.sdk.validation import call_check
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.sdk.validation import call_check
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.shares.nfs_share import LEASE_PARTS, NFSShare
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable

@@ -8,7 +8,7 @@ import stat
 import pytest
 
 from clussvc.model.monitor_messages import ProviderSpec
-from clussvc.resources.type_info import complete_private
+from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.shares.file_share import FileShare
 from clussvc.resources.types.shares.smb_options.checks import is_installed
 from tests.adapters.resources.types.conftest import FIRST, needs, rejected

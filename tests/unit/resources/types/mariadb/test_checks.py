@@ -23,7 +23,7 @@ def test_nothing_of_postgresql_is_imported():
 
 
 def test_only_the_public_interface_is_imported():
-    """Backups build on ``clussvc.replication``, whose backup parts are not offered to plug-ins."""
+    """Backups build on ``clussvc.plugin.replica_admin``, whose backup parts are not offered to plug-ins."""
     parts = ["backup", "commands.backups", "exporter", "jobs.restore"]
     parts += [f"operations.{name}" for name in ("backup_setup", "database", "restore", "restore_steps")]
     of_backups = [line for part in parts for line in private_imports(f"clussvc.resources.types.mariadb.{part}")]

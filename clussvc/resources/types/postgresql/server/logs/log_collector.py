@@ -9,9 +9,9 @@ import re
 import time
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath
 
 FLUSH_TIMEOUT_S: Final = 0.5
 _INDEX: Final = "current_logfiles"

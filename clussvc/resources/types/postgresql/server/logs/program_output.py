@@ -5,8 +5,8 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from clussvc import masking
 from clussvc.model.errors import ClusterError
+from clussvc.system import masking
 
 
 @contextlib.contextmanager

@@ -12,14 +12,14 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from clussvc import masking
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Process, Resource, text_property
+from clussvc.plugin.types.base import Process, Resource, text_property
+from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.server.logs import log_collector
+from clussvc.system import masking
+from clussvc.system.guarded import GuardedPath, UnsafePathError
 
 LOG_FILE: Final = PropertyInfo(
     name="LogFile",

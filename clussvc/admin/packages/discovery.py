@@ -1,0 +1,141 @@
+"""Finds installed packages by the entry point group ``clussvc.plugins``, without running any of their code.
+
+The entry points are read directly, because importing ``importlib.metadata`` would slow down every command.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import sys
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from typing import Final
+
+from clussvc.api.requests import MODULES
+from clussvc.model.errors import ClusterError
+from clussvc.plugin import API_VERSION
+from clussvc.resources.manifests import BUILT_IN, Manifest
+
+ENTRY_POINT_GROUP: Final = "clussvc.plugins"
+BROKEN: Final = "plugin-broken"
+_BROKEN_HELP: Final = "This plug-in is broken. Run it to see why."
+_WORD: Final = r"[a-z][a-z0-9-]{0,29}"
+_KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int, "read_only_jobs": list}
+
+_installed: tuple[Manifest, ...] | None = None
+
+
+def installed(*, fresh: bool = False) -> tuple[Manifest, ...]:
+    """Return the manifests of the installed packages. With ``fresh``, also of those installed since the last call."""
+    global _installed
+    if fresh or _installed is None:
+        by_word = {manifest.word: manifest for manifest in BUILT_IN}
+        for word, package in _entry_points():
+            if word not in by_word and re.fullmatch(_WORD, word):
+                by_word[word] = _manifest(word, package, {*MODULES, *(other.object for other in by_word.values())})
+            elif word in by_word and not by_word[word].is_built_in and by_word[word].package != package:
+                problem = f"is provided by two packages, {by_word[word].package} and {package}"
+                by_word[word] = by_word[word]._replace(help=_BROKEN_HELP, problem=problem)
+        _installed = tuple(sorted(set(by_word.values()) - set(BUILT_IN)))
+    return _installed
+
+
+def ignored() -> list[tuple[str, str]]:
+    """Return the words and packages that are left out, because the word is invalid or that of a built-in package."""
+    taken = {manifest.word for manifest in BUILT_IN}
+    return [(word, package) for word, package in _entry_points() if word in taken or not re.fullmatch(_WORD, word)]
+
+
+def manifests(*, fresh: bool = False) -> tuple[Manifest, ...]:
+    """Return the manifests of all packages, built-in ones first."""
+    return (*BUILT_IN, *installed(fresh=fresh))
+
+
+def manifest_of(word: str) -> Manifest | None:
+    """Return the manifest with that word."""
+    built_in = next((manifest for manifest in BUILT_IN if manifest.word == word), None)
+    return built_in or next((manifest for manifest in installed() if manifest.word == word), None)
+
+
+def directory_of(manifest: Manifest) -> Path:
+    """Return the directory of a package that has no ``problem``."""
+    return Path(manifest.directory or Path(__file__).parents[3].joinpath(*manifest.package.split(".")))
+
+
+def has_part(manifest: Manifest, name: str) -> bool:
+    """Return whether the package is usable and has a module or a directory with that name."""
+    if manifest.is_built_in:  # Its files may have been replaced since this process started.
+        from importlib.util import find_spec
+
+        try:
+            return find_spec(f"{manifest.package}.{name}") is not None
+        except ModuleNotFoundError:
+            return False
+    path = directory_of(manifest) / name
+    return not manifest.problem and (os.path.isdir(path) or os.path.isfile(f"{path}.py"))
+
+
+def broken(manifest: Manifest, problem: str) -> ClusterError:
+    """Return the error for a fault of the package's own code."""
+    return ClusterError(BROKEN, f"The plug-in {manifest.word!r} {problem[:500]}. Fix or upgrade {manifest.package}.")
+
+
+def _entry_points() -> Iterator[tuple[str, str]]:
+    for directory in filter(None, sys.path):
+        try:
+            names = sorted(name for name in os.listdir(directory) if name.endswith((".dist-info", ".egg-info")))
+        except OSError:
+            continue
+        for name in names:
+            with contextlib.suppress(OSError, ValueError):
+                text = Path(directory, name, "entry_points.txt").read_text(encoding="utf-8")
+                section = text.partition(f"[{ENTRY_POINT_GROUP}]")[2].partition("\n[")[0]
+                yield from re.findall(r"^(\S+?) *= *(\S+)", section, re.MULTILINE)
+
+
+def _manifest(word: str, package: str, taken_objects: Collection[str]) -> Manifest:
+    import tomllib
+
+    try:
+        directory = _locate(package)
+        content = tomllib.loads((directory / "manifest.toml").read_text(encoding="utf-8"))
+        _check(content, taken_objects)
+    except (OSError, ValueError, ImportError) as error:
+        return Manifest(word, package, _BROKEN_HELP, (), problem=f"has no usable manifest.toml: {error}")
+    summary = " ".join("".join(filter(str.isprintable, part)) for part in content["help"].split())
+    manifest = Manifest(word, package, summary, tuple(content["types"]), content.get("object", ""), str(directory))
+    if "read_only_jobs" in content:
+        return manifest._replace(read_only_jobs=tuple(content["read_only_jobs"]))
+    return manifest
+
+
+def _locate(package: str) -> Path:
+    """Return the directory of a package. Unlike ``find_spec`` of a dotted name, this does not import its parents."""
+    from clussvc.admin.packages.import_paths import find_package
+
+    top, *rest = package.split(".")
+    spec = find_package(top)
+    for location in (spec.submodule_search_locations or ()) if spec else ():
+        if Path(location, *rest).is_dir():
+            return Path(location, *rest)
+    raise ValueError(f"{package} is not the name of a package")
+
+
+def _check(content: dict[str, object], taken_objects: Collection[str]) -> None:
+    version = content.get("api_version", 1)
+    if isinstance(version, int) and version > API_VERSION:
+        raise ValueError(f"it needs version {version} of the plug-in interface, and this release has {API_VERSION}")
+    for key, value in content.items():
+        if key not in _KEYS:
+            raise ValueError(f"unknown key {key!r}; the keys are: {', '.join(_KEYS)}")
+        if not isinstance(value, _KEYS[key]):
+            raise ValueError(f"{key} must be of the type {_KEYS[key].__name__}")
+        if key == "read_only_jobs" and isinstance(value, list) and not all(isinstance(job, str) for job in value):
+            raise ValueError("read_only_jobs must be a list of the names of jobs")
+    types, name = content.get("types"), content.get("object")
+    if "help" not in content or not isinstance(types, list) or not all(isinstance(one, str) for one in types):
+        raise ValueError("it needs help, which is a text, and types, which is a list of texts")
+    if name is not None and (name in taken_objects or not re.fullmatch(r"[A-Z][A-Za-z0-9]{0,29}", str(name))):
+        raise ValueError(f"the object name {name!r} is taken or invalid; use a name such as MyServer")

@@ -1,0 +1,214 @@
+"""Loads and calls the code of installed packages in a process that has to survive it: the service or the console.
+
+A module is first imported in a process of its own, so that a crash or a hang there harms nobody. Each call runs in its
+own thread, and is given up when it stops making progress. This guards against bugs, and is no sandbox: the code shares
+the process's memory and rights. Built-in packages are imported and called directly.
+
+A call that was given up is never interrupted, because it may hold a lock that the process needs. Its result is dropped,
+its requests are refused, and its code is slowed down so that an endless loop costs almost nothing.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from types import FrameType, ModuleType
+from typing import Final, Generic, TypeVar
+
+from clussvc.admin.packages.discovery import broken
+from clussvc.admin.packages.scope import jobs_of
+from clussvc.api.engine.cluster import Cancelled, Interrupted
+from clussvc.resources.manifests import Manifest
+from clussvc.system import masking
+from clussvc.system.thread_tracer import ThreadTracer
+
+T = TypeVar("T")
+
+IMPORT_LIMIT_S = 15.0
+SILENCE_LIMIT_S = 20.0
+"""How long a call may run without returning, sending a request or pausing through the cluster."""
+RETRY_AFTER_S: Final = 10.0
+"""How long a failed import is remembered."""
+CALLS_MAX: Final = 32
+"""The limit for the unfinished calls of one package, including those that were given up and still run."""
+_TICK_S: Final = 0.05
+_SLICE_S: Final = 0.001
+"""The processor time after which a call that was given up has to pause."""
+_PAUSE_FACTOR: Final = 500
+"""The length of that pause, as a multiple of the processor time used."""
+_PAUSE_MAX_S: Final = 10.0
+_SHARED_CODE: Final = sys.stdlib_module_names | {"clussvc", "cluster_cli", "structlog", "Pyro5", "prometheus_client"}
+"""The packages in which a call never pauses, because other threads wait for their locks."""
+
+
+class _GivenUp(BaseException):
+    """The refusal of a request from a call that was given up. It is not an Exception, so that the call ends."""
+
+
+class _Call(threading.Thread, Generic[T]):
+    """Runs a function of a package, and keeps its outcome."""
+
+    def __init__(self, manifest: Manifest, function: Callable[[], T]) -> None:
+        super().__init__(name=f"plugin-{manifest.word}", daemon=True)
+        self._manifest, self._function = manifest, function
+        self.active_s = time.monotonic()
+        self.waits = 0
+        """The number of its calls into the cluster that are in progress."""
+        self.error: BaseException | None = None
+        self.given_up = False
+        self._state_lock = threading.Lock()
+        self._tracer: ThreadTracer | None = None
+        self._slice_start_s: float | None = None
+
+    def run(self) -> None:
+        self._tracer = ThreadTracer()
+        try:
+            self._run_function()
+        finally:
+            with self._state_lock:
+                self._tracer.stop()
+                self._tracer = None
+
+    def _run_function(self) -> None:
+        with jobs_of(self._manifest.word):
+            try:
+                self._result = self._function()
+            except (Exception, Cancelled, Interrupted) as error:  # noqa: BLE001 -- raised again in the caller
+                self.error = error
+            except BaseException as error:  # noqa: BLE001 -- such as SystemExit, which would end the caller
+                self.error = broken(self._manifest, f"raised {type(error).__name__}")
+            self.active_s = time.monotonic()
+
+    def outcome(self) -> T:
+        if self.error is not None:
+            raise self.error
+        return self._result
+
+    def silent_s(self) -> float:
+        return 0 if self.waits else time.monotonic() - self.active_s
+
+    def begin_wait(self) -> None:
+        with self._state_lock:
+            if self.given_up:
+                raise _GivenUp
+            self.waits += 1
+
+    def give_up_if_silent(self, limit_s: float) -> bool:
+        """Return whether the call is given up. None of its requests is in progress then, and none will be."""
+        with self._state_lock:
+            if self._tracer is not None and self.silent_s() > limit_s:
+                self.given_up = True
+                self._tracer.start(self._slow_down, _is_package_code)
+            return self.given_up
+
+    def _slow_down(self, _frame: FrameType) -> None:
+        if self._slice_start_s is None:
+            self._slice_start_s = time.thread_time()
+        used_s = time.thread_time() - self._slice_start_s
+        if used_s >= _SLICE_S:
+            time.sleep(min(used_s * _PAUSE_FACTOR, _PAUSE_MAX_S))
+            self._slice_start_s = time.thread_time()
+
+
+def _is_package_code(frame: FrameType) -> bool:
+    module = str(frame.f_globals.get("__name__"))
+    return module.partition(".")[0] not in _SHARED_CODE
+
+
+_lock: Final = threading.Lock()
+_imports: Final[dict[str, _Call[ModuleType]]] = {}
+
+
+def load(manifest: Manifest, module: str, *, wait_s: float | None = None) -> ModuleType:
+    """Import a module of a package. It continues in the background after ``wait_s``. Raises ClusterError."""
+    if manifest.is_built_in:
+        return importlib.import_module(module)
+    if manifest.problem:
+        raise broken(manifest, manifest.problem)
+    with _lock:
+        attempt = _imports.get(module)
+        if attempt is None or (attempt.error is not None and attempt.silent_s() > RETRY_AFTER_S):
+            attempt = _imports[module] = _Call(manifest, lambda: _import_after_trial(manifest, module))
+            attempt.start()
+    with waiting():
+        attempt.join(max(IMPORT_LIMIT_S + 5 - attempt.silent_s(), 0) if wait_s is None else wait_s)
+    if attempt.is_alive():
+        raise broken(manifest, f"has not finished importing {module}")
+    return attempt.outcome()
+
+
+def try_import(module: str, *arguments: str) -> str:
+    """Import a module in another process, and call its ``check`` if there are arguments. Returns the error, or ""."""
+    argv = [sys.executable, "-m", "clussvc.service.import_trial_main", module, *arguments]
+    try:
+        trial = subprocess.run(
+            argv, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=IMPORT_LIMIT_S, check=False
+        )
+    except subprocess.TimeoutExpired:
+        return f"it took longer than {IMPORT_LIMIT_S:g} s to load"
+    except OSError as error:
+        return str(error)
+    if trial.returncode == 0 and trial.stdout.endswith(module):
+        return ""
+    reason = masking.head(masking.last_line(trial.stderr.strip()), 500)
+    return reason or f"the process exited with status {trial.returncode}"
+
+
+def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
+    problem = try_import(module)
+    if not problem:
+        try:
+            importlib.invalidate_caches()
+            return importlib.import_module(module)
+        except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
+            problem = f"{type(error).__name__}: {error}"
+    raise broken(manifest, f"cannot import {module}: {problem}")
+
+
+def call(manifest: Manifest | None, function: Callable[[], T], *, limit_s: float | None = None) -> T:
+    """Call code of a package, or our own if there is no manifest. Raises what the code raises, or ClusterError."""
+    if manifest is None or manifest.is_built_in:
+        with jobs_of(""):
+            return function()
+    limit_s = limit_s or SILENCE_LIMIT_S
+    running = _Call(manifest, function)
+    with waiting():
+        with _lock:
+            if sum(thread.name == running.name for thread in threading.enumerate()) >= CALLS_MAX:
+                raise broken(manifest, f"has {CALLS_MAX} calls that have not returned")
+            running.start()
+        while running.is_alive():
+            if running.give_up_if_silent(limit_s):
+                raise broken(manifest, f"did not respond for {limit_s:g} s")
+            running.join(_TICK_S)
+    return running.outcome()
+
+
+def refuse_if_given_up() -> None:
+    """Refuse a request of a call that was given up. Unlike ``waiting``, this does not count as progress."""
+    current = threading.current_thread()
+    if isinstance(current, _Call) and current.given_up:
+        raise _GivenUp
+
+
+@contextlib.contextmanager
+def waiting() -> Iterator[None]:
+    """Mark a time in which the code of a package waits for ours, which does not count against its limit.
+
+    Every request to the service is made in this block, which a call that was given up cannot enter.
+    """
+    current = threading.current_thread()
+    if not isinstance(current, _Call):
+        yield
+        return
+    current.begin_wait()
+    try:
+        yield
+    finally:
+        current.active_s = time.monotonic()
+        current.waits -= 1

@@ -1,0 +1,112 @@
+"""Turns a start request into a new record or a preview."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection
+from typing import TYPE_CHECKING, Any, Final
+
+from clussvc.api.engine.arguments import pack, pack_for_log, public, redactor_of, require_size
+from clussvc.api.engine.cluster import Connection, Failed
+from clussvc.api.engine.kind import Plan, Planner, kind_of
+from clussvc.api.engine.run import SENTENCE_LENGTH_MAX, STATE_BYTES_MAX
+from clussvc.api.requests import Plain, StartType, encoded, plain
+from clussvc.model.messages import Message
+from clussvc.model.operations import Lock, Operation, PlannedStep, Progress
+from clussvc.model.security.risks import ALL, Risk, RiskKind, risk_refusal
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview
+
+STEPS_BYTES_MAX: Final = 128 * 1024
+"""The limit for the names and parameters of all steps."""
+_LOCATING_FIELDS: Final = ("change", "subject", "keys", "name", "known", "shell_advice")
+"""The fields of a refusal that a client needs to relate it to its file. Others may hold a part of a secret."""
+
+
+def new_operation(
+    connection: Connection,
+    declared: StartType[Any],
+    arguments: Plain,
+    require_free: Callable[[Lock], None],
+    *,
+    accepted: Collection[str],
+    in_client: bool = False,
+) -> Operation:
+    """Plan an operation, and return its record without a number or an author.
+
+    Raises Failed, also if one of its risks is not ``accepted``.
+    """
+    packed = pack(arguments) if in_client else pack_for_log(declared, arguments)
+    planner = Planner(connection, require_free, is_preview=False, assesses=ALL not in accepted)
+    plan = _plan(planner, declared, arguments)
+    if refusal := risk_refusal(_risks(plan, declared, arguments), accepted):
+        raise Failed(refusal.status, refusal.message, refusal.code)
+    known, steps = kind_of(declared).steps, []
+    shown = public(declared, arguments)
+    for action, parameter in plan.steps:
+        step = known[action.__name__]
+        remedy = step.point_of_no_return
+        steps.append(
+            PlannedStep(
+                name=action.__name__,
+                parameter=json.dumps(parameter),
+                has_undo=step.undo is not None,
+                remedy=remedy(declared.name, json.loads(shown)) if callable(remedy) else remedy,
+            )
+        )
+    state = json.dumps(plan.state)
+    require_size("steps", sum(len(step.name + step.parameter + step.remedy) for step in steps), STEPS_BYTES_MAX)
+    require_size("state", len(state), STATE_BYTES_MAX)
+    return Operation(
+        kind=declared.name,
+        description=redactor_of(declared, arguments).redact(plan.description)[:SENTENCE_LENGTH_MAX],
+        arguments=shown,
+        packed_arguments=packed,
+        locks=tuple(planner.locks),
+        steps=tuple(steps),
+        progress=Progress(state=state),
+    )
+
+
+def preview(
+    connection: Connection, declared: StartType[Any], arguments: Plain, require_free: Callable[[Lock], None]
+) -> OperationPreview:
+    """Plan an operation, and describe it. Raises Failed."""
+    pack_for_log(declared, arguments)
+    planner = Planner(connection, require_free, is_preview=True)
+    plan = _plan(planner, declared, arguments)
+    redact = redactor_of(declared, arguments).redact_nested
+    risks = _risks(plan, declared, arguments)
+    return {
+        "description": redact(plan.description),
+        "steps": [action.__name__ for action, _ in plan.steps],
+        "locks": [str(lock) for lock in planner.locks],
+        "risks": [risk.text for risk in risks],
+        "risk_details": [*map(encoded, risks)],
+        "warnings": redact(plan.warnings),
+        "notes": redact(plan.notes),
+        "changes": plain(plan.changes),
+        "details": redact(plan.details),
+    }
+
+
+def _risks(plan: Plan, declared: StartType[Any], arguments: Plain) -> list[Risk]:
+    """Return the plan's risks with their kinds, and without the secrets among the arguments."""
+    redact = redactor_of(declared, arguments).redact
+    kind = declared.risks[0] if declared.risks else RiskKind.LOSES_DATA
+    code = declared.method.replace("_", "-")
+    risks = (Risk.of(kind, code, risk) if isinstance(risk, str) else risk for risk in plan.risks)
+    return [*dict.fromkeys(Risk.of(risk.kind, risk.code, redact(risk.text)) for risk in risks)]
+
+
+def _plan(planner: Planner, declared: StartType[Any], arguments: Plain) -> Plan:
+    try:
+        return kind_of(declared).plan(planner, **arguments)
+    except Failed as failed:
+        if not declared.secret:
+            raise
+        redact = redactor_of(declared, arguments).redact_nested
+        fields = {name: value for name, value in failed.report.fields.items() if name in _LOCATING_FIELDS}
+        message = Message.of_parts([redact(failed.message)], redact(fields))
+        raise Failed(failed.status, message, failed.code) from None

@@ -1,0 +1,1 @@
+"""The resources on this node as the core sees them: states, restarts, and the sessions with their monitors."""

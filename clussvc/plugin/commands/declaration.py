@@ -1,0 +1,175 @@
+"""How a command is declared.
+
+A command is a typed function that takes a session, sends requests of :mod:`clussvc.api`, and returns a screen::
+
+    @change("group move")
+    @argument("group", GROUP)
+    @option("--from", NODE, "Move the instance on this node.", "source")
+    def move(session: Session, group: str, source: str | None = None) -> Screen:
+        '''Move a group.'''
+
+The declaration is the command's entry in the Linux style, from which its help, its completion and its form in the web
+console follow. Its first word is in ``SECTIONS``. For an object of :mod:`cluster_cli.cluster_exe.objects`,
+one option there calls the same function. Other subjects get their cluster.exe form from :mod:`.cluster_exe.derived`.
+"""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final, Literal, NamedTuple, TypeVar
+
+from clussvc.plugin.commands.kinds import Word
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
+from cluster_cli.commands import SUBJECTS, find_subject
+
+Function = TypeVar("Function", bound=Callable[..., Screen])
+
+IGNORED: Final = "_"
+"""The name of a parameter that is accepted, but not passed to the function."""
+
+
+class Parameter:
+    """An argument or an option of a command. As a decorator, it adds itself to the function's parameters."""
+
+    def __init__(
+        self, name: str, flags: tuple[str, ...], kind: Word | None, help_: str, required: bool, many: bool
+    ) -> None:
+        self.name = name
+        """The name of the function's parameter."""
+        self.flags = flags
+        """The spellings of an option; none for a positional argument. ``--a/--no-a`` is true, false or None."""
+        self.kind = kind
+        """None for an option without a value."""
+        self.help, self.required, self.many = help_, required, many
+
+    def __call__(self, function: Function) -> Function:
+        _PARAMETERS.setdefault(function, []).insert(0, self)
+        return function
+
+    @property
+    def absent(self) -> Any:
+        """The value if the parameter is not given."""
+        if self.kind is None:
+            return None if "/" in self.flags[0] else False
+        return () if self.many else None
+
+
+class Command(NamedTuple):
+    """A declared command."""
+
+    path: tuple[str, ...]
+    effect: Literal["query", "change", "local"]
+    """A ``local`` change acts on this machine or issues credentials, so it cannot be previewed."""
+    function: Callable[..., Screen]
+    parameters: tuple[Parameter, ...]
+
+    @property
+    def help(self) -> str:
+        """The description; its first line is the summary."""
+        return self.function.__doc__ or ""
+
+    def call(self, session: Session, values: Mapping[str, Any]) -> Screen:
+        """Run the function with the converted values of the parameters that were given."""
+        used = (parameter for parameter in self.parameters if parameter.name != IGNORED)
+        arguments = {one.name: values.get(one.name, one.absent) for one in used}
+        if self.path[0] in SUBJECTS:
+            return self.function(session, **arguments)
+        from cluster_cli.package_commands import call_installed
+
+        first = next((parameter for parameter in self.parameters if not parameter.flags), None)
+        kind = first.kind.name if first and first.kind else ""
+        given = arguments.get(first.name) if first else None
+        names = given if first and first.many else [given]
+        return call_installed(self.path[0], session, kind, names or (), lambda: self.function(session, **arguments))
+
+
+_PARAMETERS: Final[dict[Callable[..., Screen], list[Parameter]]] = {}
+_DECLARED: Final[dict[tuple[str, ...], Command]] = {}
+
+
+def query(words: str) -> Callable[[Function], Function]:
+    """Declare a command that changes nothing."""
+    return _declare(words, "query")
+
+
+def change(words: str, *, local: bool = False) -> Callable[[Function], Function]:
+    """Declare a command that changes something."""
+    return _declare(words, "local" if local else "change")
+
+
+def _declare(words: str, effect: Literal["query", "change", "local"]) -> Callable[[Function], Function]:
+    def register(function: Function) -> Function:
+        path = tuple(words.split())
+        _DECLARED[path] = Command(path, effect, function, tuple(_PARAMETERS.get(function, ())))
+        return function
+
+    return register
+
+
+def argument(name: str, kind: Word, *, required: bool = True, many: bool = False) -> Parameter:
+    """Declare a positional argument."""
+    return Parameter(name, (), kind, "", required, many)
+
+
+def flag(spelling: str, help_: str, *names: str) -> Parameter:
+    """Declare an option without a value."""
+    return option(spelling, None, help_, *names)
+
+
+def option(
+    spelling: str, kind: Word | None, help_: str, *names: str, required: bool = False, many: bool = False
+) -> Parameter:
+    """Declare an option. ``names`` may have a short spelling, and the parameter's name if that differs."""
+    default = spelling.partition("/")[0].removeprefix("--").replace("-", "_")
+    name = next((word for word in names if not word.startswith("-")), default)
+    return Parameter(name, (spelling, *(word for word in names if word != name)), kind, help_, required, many)
+
+
+def together(*parameters: Parameter) -> Callable[[Function], Function]:
+    """Declare several parameters that commands share."""
+
+    def declare(function: Function) -> Function:
+        for parameter in reversed(parameters):
+            parameter(function)
+        return function
+
+    return declare
+
+
+def commands_of(word: str) -> dict[tuple[str, ...], Command]:
+    """Return the commands with that first word, in the order of their declaration.
+
+    Raises ClusterError(``plugin-broken``) for an installed package that cannot be imported.
+    """
+    subject = find_subject(word)
+    if subject is None:
+        return {}
+    if word in SUBJECTS:
+        is_absolute = subject.module.startswith("clussvc.")
+        importlib.import_module(subject.module if is_absolute else f"cluster_cli.commands.{subject.module}")
+    else:
+        _import_installed(word, subject.module)
+    return {path: command for path, command in _DECLARED.items() if path[0] == word}
+
+
+def _import_installed(word: str, module: str) -> None:
+    from clussvc.admin.packages.discovery import broken, manifest_of
+
+    manifest = manifest_of(word)
+    assert manifest is not None
+    if manifest.problem:
+        raise broken(manifest, manifest.problem)
+    try:
+        importlib.import_module(module)
+    except (Exception, SystemExit) as error:
+        raise broken(manifest, f"cannot import {module}: {type(error).__name__}: {error}") from error
+    if not any(path[0] == word for path in _DECLARED):
+        raise broken(manifest, f"declares no command that begins with {word!r}")
+
+
+def all_commands() -> Iterator[Command]:
+    """Yield every command of this release, in the order of the help."""
+    for word in SUBJECTS:
+        yield from commands_of(word).values()

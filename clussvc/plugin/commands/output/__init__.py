@@ -1,0 +1,1 @@
+"""The values and texts that commands return. The front ends print them."""

@@ -1,0 +1,279 @@
+"""Catalogue (registry) of resource types: finds the class of a type by its name.
+
+Built-in types are listed in ``BUILT_IN``. An installed package registers its types in the entry point group
+``clussvc.resource_types`` (see docs/plugins/writing-resources.md).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import inspect
+import os
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from importlib.metadata import EntryPoint, entry_points
+from typing import Any, Final
+
+from clussvc.admin.packages.import_paths import find_package
+from clussvc.model.aliases import resolve_alias
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, declaration_problem
+from clussvc.plugin import API_VERSION
+from clussvc.plugin.types.base import Resource, ResourceType
+from clussvc.plugin.types.type_info import declaration_of
+
+ENTRY_POINT_GROUP: Final = "clussvc.resource_types"
+FAULT_LENGTH_MAX: Final = 500
+BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
+    "BGP Route": ("network.bgp.route:BgpRoute", 1),
+    "BGP Speaker": ("network.bgp.speaker:BgpSpeaker", 1),
+    "Container": ("container.container:Container", 5),
+    "DHCP Service": ("network.dhcp_service:DHCPService", 2),
+    "Distributed Transaction Coordinator": (
+        "transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator",
+        2,
+    ),
+    "File Server": ("shares.file_server:FileServer", 2),
+    "File Share": ("shares.file_share:FileShare", 2),
+    "Generic Application": ("application.generic_application:GenericApplication", 6),
+    "Generic Script": ("script.generic_script:GenericScript", 2),
+    "Generic Service": ("service.generic_service:GenericService", 2),
+    "Health Check": ("health.health_check:HealthCheck", 3),
+    "IP Address": ("network.ip_address:IPAddress", 2),
+    "IPv6 Address": ("network.ipv6_address:IPv6Address", 2),
+    "Kernel NFS Share": ("shares.kernel_nfs_share:KernelNFSShare", 4),
+    "Leadership": ("clussvc.plugin.replication.leadership:Leadership", 4),
+    "MariaDB Primary": ("mariadb.primary:MariaDBPrimary", 2),
+    "MariaDB Reader": ("mariadb.reader:MariaDBReader", 1),
+    "MariaDB Replica": ("mariadb.replica:MariaDBReplica", 2),
+    "Message Queuing": ("messaging.message_queuing:MessageQueuing", 3),
+    "Message Trigger": ("messaging.message_trigger:MessageTrigger", 2),
+    "Mirror Replica": ("mirror.replica:MirrorReplica", 1),
+    "Mirrored Disk": ("mirror.mirrored_disk:MirroredDisk", 1),
+    "Network Load Balancing": ("nlb.network_load_balancing:NetworkLoadBalancing", 3),
+    "Network Name": ("network.network_name:NetworkName", 5),
+    "NFS Share": ("shares.nfs_share:NFSShare", 4),
+    "Node Address": ("network.node_address:NodeAddress", 1),
+    "Notify Command": ("application.notify_command:NotifyCommand", 1),
+    "OCF Agent": ("ocf.ocf_agent:OcfAgent", 3),
+    "PgBouncer Control": ("postgresql.pgbouncer.control:PgBouncerControl", 1),
+    "Physical Disk": ("disk.physical_disk:PhysicalDisk", 2),
+    "PostgreSQL": ("postgresql.shared_disk:PostgreSQL", 4),
+    "PostgreSQL Copy": ("postgresql.replica:PostgreSQLReplica", 6),
+    "PostgreSQL Leader": ("postgresql.primary:PostgreSQLPrimary", 5),
+    "PostgreSQL Reader": ("postgresql.reader:PostgreSQLReader", 3),
+    "Print Spooler": ("printing.print_spooler:PrintSpooler", 2),
+    "Scheduled Task": ("application.scheduled_task:ScheduledTask", 4),
+    "Virtual Machine": ("vm.virtual_machine:VirtualMachine", 2),
+}
+"""The built-in types by stored name: ``module:class`` below this package, and the version of the declaration.
+
+A module is imported on first use, so that a node has only the types in memory that its cluster uses.
+"""
+WITH_START_GUARDS: Final = ("Generic Service",)
+"""The built-in types that define ``guard_starts``."""
+_BY_FOLDED_NAME: Final = {name.casefold(): entry for name, entry in BUILT_IN.items()}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageType:
+    """What the service knows about the type of a package without importing it."""
+
+    declaration: TypeDeclaration
+    methods: frozenset[str]
+    """The members of the base class that it overrides."""
+    checker_ignores: frozenset[str]
+
+
+class BrokenType(ClusterError):
+    """A type that is installed but cannot be used."""
+
+    def __init__(self, name: str, reason: str, remedy: str = "install a version of its package that works") -> None:
+        self.fault = TypeFault(reason=reason[:FAULT_LENGTH_MAX], remedy=remedy)
+        super().__init__("type-broken", f"the resource type {name!r} {self.fault.reason}; {remedy}")
+
+
+class TypeCatalogue:
+    """Finds types by name and creates their instances for the resource monitor."""
+
+    def __init__(self) -> None:
+        self._loaded: dict[str, type[ResourceType]] = {}
+        """The types of packages. Their resources must stay stoppable if the package is removed or replaced."""
+        self._files: dict[str, Mapping[str, int]] = {}
+        """For each of them, the modification times of the imported files of its package."""
+
+    def find(self, name: str) -> type[ResourceType]:
+        """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
+        try:
+            found = built_in_type(name) or self._loaded.get(name.casefold())
+            if found is not None:
+                return found
+            if points := package_points().get(name.casefold()):
+                found = self._loaded[name.casefold()] = _load_from_package(points)
+                self._files[name.casefold()] = self._imported_files(points[0])
+                return found
+            if (found := built_in_type(resolve_alias(name))) is not None:
+                return found
+        except BrokenType:
+            raise
+        except (Exception, SystemExit) as error:
+            raise _broken(name, error) from error
+        raise ClusterError(
+            "type-not-installed",
+            f"the resource type {name!r} is not installed on this node; install the package that provides it",
+        )
+
+    def _imported_files(self, point: EntryPoint) -> Mapping[str, int]:
+        top = point.module.partition(".")[0]
+        modules = (module for name, module in sys.modules.copy().items() if name.partition(".")[0] == top)
+        times = _modification_times(filter(None, (getattr(module, "__file__", None) for module in modules)))
+        # Another type may have imported a file before it changed.
+        for earlier in list(self._files.values()):
+            times |= {path: earlier[path] for path in times.keys() & earlier.keys()}
+        return times
+
+    def outdated(self) -> set[str]:
+        """Return the case-folded names of the loaded types of which a file has since been replaced or edited."""
+        loaded = self._files.copy()
+        return {name for name, times in loaded.items() if _modification_times(times).items() - times.items()}
+
+    def preload(self, names: Iterable[str]) -> None:
+        """Import the built-in types among ``names`` in advance. Errors are reported later, by ``find``."""
+        for name in names:
+            with contextlib.suppress(Exception):
+                built_in_type(name)
+
+    def create(self, name: str, resource: Resource) -> ResourceType:
+        """Create an instance for ``resource``. Raises the errors of ``find`` and of the constructor."""
+        return self.find(name)(resource)
+
+    def clean(self, name: str, record: Mapping[str, Any]) -> None:
+        """Call the type's ``clean`` with the undo record that a dead monitor left."""
+        self.find(name).clean(record)
+
+
+def built_in_declarations(registered: Iterable[TypeDeclaration] = ()) -> tuple[TypeDeclaration, ...]:
+    """Return the declarations of the built-in types, sorted by name.
+
+    A type that is among ``registered`` with its present version is taken from there, and is not imported.
+    """
+    known = {(each.name.casefold(), each.version): each for each in registered if not each.package}
+    return tuple(
+        known.get((name, version)) or declaration_of(_load(target).info)
+        for name, (target, version) in sorted(_BY_FOLDED_NAME.items())
+    )
+
+
+def is_built_in_name(name: str) -> bool:
+    """Return whether a built-in type has that stored name."""
+    return name.casefold() in _BY_FOLDED_NAME
+
+
+def package_points() -> dict[str, list[EntryPoint]]:
+    """Return the entry points of installed packages by the case-folded name of their type. Nothing is imported."""
+    points: dict[str, list[EntryPoint]] = {}
+    for point in _points():
+        points.setdefault(point.name.casefold(), []).append(point)
+    return points
+
+
+def package_type(points: Sequence[EntryPoint]) -> PackageType:
+    """Import the type that these entry points offer under one name, and describe it. Raises BrokenType."""
+    of_type = _load_from_package(points)
+    return PackageType(
+        declaration=declaration_of(of_type.info, package=_package_of(points[0])),
+        methods=frozenset(name for name in vars(ResourceType) if not name.startswith("_") and defines(of_type, name)),
+        checker_ignores=frozenset(vars(of_type).get("checker_ignores", ())),
+    )
+
+
+def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
+    """Return the declarations of the types of installed packages, and the error of each unusable type by name."""
+    declared: list[TypeDeclaration] = []
+    errors: dict[str, str] = {}
+    for points in package_points().values():
+        try:
+            declared.append(package_type(points).declaration)
+        except BrokenType as error:
+            errors[points[0].name] = error.message
+    return tuple(declared), errors
+
+
+def defines(of_type: type[ResourceType], name: str) -> bool:
+    """Return whether the type has its own version of a member of the base class."""
+    return any(name in vars(base) for base in of_type.__mro__ if base is not ResourceType)
+
+
+def built_in_type(name: str) -> type[ResourceType] | None:
+    """Return the class of a built-in type by its stored name, or None."""
+    entry = _BY_FOLDED_NAME.get(name.casefold())
+    return _load(entry[0]) if entry else None
+
+
+def _load(target: str) -> type[ResourceType]:
+    module, _, name = target.partition(":")
+    found: type[ResourceType] = getattr(
+        importlib.import_module(module if module.startswith("clussvc.") else f"clussvc.resources.types.{module}"), name
+    )
+    return found
+
+
+def _points() -> tuple[EntryPoint, ...]:
+    # A package may have been installed while this process runs.
+    importlib.invalidate_caches()
+    return tuple(entry_points(group=ENTRY_POINT_GROUP))
+
+
+def _modification_times(paths: Iterable[str]) -> dict[str, int]:
+    times = {}
+    for path in paths:
+        with contextlib.suppress(OSError):
+            times[path] = os.stat(path).st_mtime_ns  # unguarded: these are installed modules
+    return times
+
+
+def _package_of(point: EntryPoint) -> str:
+    return point.dist.name if point.dist is not None else "an installed package"
+
+
+def _load_from_package(points: Sequence[EntryPoint]) -> type[ResourceType]:
+    name, packages = points[0].name, " and ".join(sorted(map(_package_of, points)))
+    if is_built_in_name(name):
+        raise BrokenType(
+            name, f"is built in, so the one in the package {packages} is ignored", "uninstall that package"
+        )
+    if points[1:]:
+        raise BrokenType(name, f"is provided by each of the packages {packages}", "uninstall all but one of them")
+    try:
+        find_package(points[0].module.partition(".")[0])
+        return _checked(name, points[0].load())
+    except BrokenType:
+        raise
+    except (Exception, SystemExit) as error:
+        raise _broken(name, error) from error
+
+
+def _checked(name: str, found: object) -> type[ResourceType]:
+    if not (isinstance(found, type) and issubclass(found, ResourceType)):
+        raise BrokenType(name, "is not a subclass of ResourceType")
+    if inspect.isabstract(found):
+        missing = " and ".join(sorted(found.__abstractmethods__))
+        raise BrokenType(name, f"does not define {missing}", "add that to its class")
+    if not isinstance(getattr(found, "info", None), TypeDeclaration):
+        raise BrokenType(name, "has no declaration", "set info = ResourceTypeInfo(...)")
+    if found.info.api_version > API_VERSION:
+        reason = f"needs version {found.info.api_version} of the plug-in interface, but clussvc has {API_VERSION}"
+        raise BrokenType(name, reason, "upgrade clussvc, or install an earlier version of the package")
+    if found.info.name.casefold() != name.casefold():
+        raise BrokenType(
+            name, f"has that name in its entry point, and in its class {found.info.name!r}", "use one name"
+        )
+    if problem := declaration_problem(found.info):
+        raise BrokenType(name, f"has a wrong declaration: {problem}", "correct it")
+    return found
+
+
+def _broken(name: str, error: BaseException) -> BrokenType:
+    return BrokenType(name, f"cannot be loaded: {type(error).__name__}: {error}")

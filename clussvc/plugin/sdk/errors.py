@@ -1,0 +1,25 @@
+"""Exceptions of scripts and types, which may be of any class and may not even be printable."""
+
+from __future__ import annotations
+
+from clussvc.model.errors import ClusterError
+from clussvc.plugin.sdk.property_bag import plain_text
+from clussvc.system.guarded import UnsafePathError
+
+
+class CallAborted(BaseException):
+    """Raised inside an aborted call. It is not an Exception, so that entry points do not swallow it."""
+
+
+def describe_error(error: object) -> str:
+    """Format any exception for a message. Our own are shown without their class names."""
+    if isinstance(error, CallAborted):
+        return "it was aborted"
+    if isinstance(error, UnsafePathError):
+        return plain_text(str(error))
+    try:
+        return plain_text(error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}")
+    except CallAborted:
+        raise
+    except BaseException:  # noqa: BLE001 -- its __str__ is foreign code too
+        return f"{type(error).__name__}, whose message cannot be printed"

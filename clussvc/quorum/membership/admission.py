@@ -1,0 +1,246 @@
+"""Admission: the state machine of a node's phases, from service start to exit.
+
+:data:`PHASES` lists what each phase waits for, which triggers end it, where they lead, and which rule of docs/safety.md
+requires that. Nothing else changes a node's phase::
+
+    STARTING --monitors clean--> ASKING --NodeUp read, lease unbroken--> MEMBER --asked to stop--> STOPPING --> STOPPED
+                                   ^                                       |
+                                   +------ monitors clean -- RELEASING <---+ lease lost, or declared down
+
+An admission request is *open* from when the node makes it until its lease has a gap. Only an answer to the open request
+counts (docs/decisions/membership.md).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, unique
+from typing import Final
+
+from clussvc.model.config import Node
+from clussvc.model.sentences.details import STOPPING
+from clussvc.model.states import NodePhase
+from clussvc.quorum.membership.regroup import RESTART_GRACE_MS
+
+LEFTOVERS_TIMEOUT_MS = RESTART_GRACE_MS
+"""Time for a new service process to clean up after the previous one. The other nodes rely on this limit (rule R4)."""
+
+STOP_TIMEOUT_MS = 60_000
+"""How long a stopping node waits for its groups while none of their resources is stopping. Then it terminates them."""
+
+
+@unique
+class Trigger(Enum):
+    """An occurrence that ends a phase."""
+
+    CLEAN = "every monitor is running and has confirmed that nothing from an earlier incarnation is left"
+    UNCLEAN = "a monitor died, or the log revealed another monitor that may have leftovers"
+    ADMITTED = "the log grants the open admission request"
+    OVER = "the lease was lost, the node was declared down, or it must release for another reason"
+    HANDED_OVER = "no group is left on a stopping node, or the time for handing over has expired"
+    ENDED = "the service is stopping and has nothing left to do"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Transition:
+    """The target of a phase change."""
+
+    to: NodePhase
+    rule: str = ""
+    """The safety rule that requires this transition."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PhaseSpec:
+    """One row of the phase table."""
+
+    waits_for: str = ""
+    """Human-readable text. ``{monitors}`` and ``{missing}`` are replaced by what currently blocks the node."""
+    acts: bool = False
+    """Whether resources may run on the node under its current incarnation and lease."""
+    transitions: Mapping[Trigger, Transition]
+
+
+_TO_RELEASING: Final = Transition(
+    to=NodePhase.RELEASING, rule="R2: nothing runs without a lease; R3: being declared down ends the incarnation"
+)
+_TO_ASKING: Final = Transition(
+    to=NodePhase.ASKING, rule="R1: requesting admission asserts that nothing from an earlier incarnation runs"
+)
+_TO_STOPPED: Final = Transition(to=NodePhase.STOPPED)
+
+PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
+    NodePhase.STARTING: PhaseSpec(
+        waits_for="it is waiting for {monitors} to start and to stop any leftover resources",
+        transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
+    ),
+    NodePhase.ASKING: PhaseSpec(
+        waits_for="it is waiting for {missing}",
+        transitions={
+            Trigger.ADMITTED: Transition(
+                to=NodePhase.MEMBER, rule="R2: only a NodeUp with no lease gap before it makes a node active"
+            ),
+            Trigger.UNCLEAN: Transition(to=NodePhase.STARTING, rule=_TO_ASKING.rule),
+            Trigger.OVER: _TO_RELEASING,
+        },
+    ),
+    NodePhase.MEMBER: PhaseSpec(
+        acts=True,
+        transitions={Trigger.OVER: _TO_RELEASING, Trigger.HANDED_OVER: Transition(to=NodePhase.STOPPING)},
+    ),
+    NodePhase.RELEASING: PhaseSpec(
+        waits_for="it is waiting for all resources to be suspended or terminated",
+        transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
+    ),
+    NodePhase.STOPPING: PhaseSpec(
+        acts=True,
+        transitions={Trigger.OVER: _TO_RELEASING, Trigger.ENDED: _TO_STOPPED},
+    ),
+    NodePhase.STOPPED: PhaseSpec(transitions={}),
+}
+
+
+class Admission:
+    """The current phase of one node and its deadline. Times are on the node's own clock."""
+
+    def __init__(self, *, leftovers: bool, now_ms: int) -> None:
+        """``leftovers`` is true if a previous service process may have left resources running."""
+        self.phase = NodePhase.STARTING
+        self.active = PHASES[self.phase].acts
+        """Whether resources may run on the node."""
+        self.cleaning_up = Trigger.CLEAN in PHASES[self.phase].transitions
+        """Whether the node has yet to confirm that it runs no resources."""
+        self.incarnation = 0
+        """The current incarnation, or the last one in which the node was active."""
+        self.open_request = 0
+        """Number of the open admission request; 0 if there is none."""
+        self.request_count = 0
+        self.note = "the service is starting"
+        """Why the node entered its phase."""
+        self.stop_wanted = False
+        self.until_ms: int | None = now_ms + LEFTOVERS_TIMEOUT_MS if leftovers else None
+        """Deadline of the current phase."""
+
+    def describe(self, monitors: list[str], missing: str, problems: str) -> str:
+        """Describe why the node entered its phase and what it is waiting for.
+
+        ``monitors`` are those that are not ready, ``missing`` is what the node needs for a lease, and ``problems``
+        describes its health problems.
+        """
+        missing = "the coordinator to admit it" if self.open_request else missing
+        waits = PHASES[self.phase].waits_for if monitors or self.phase is not NodePhase.STARTING else ""
+        return "; ".join(
+            part for part in (self.note, waits.format(monitors=", ".join(monitors), missing=missing), problems) if part
+        )
+
+    def _transition(self, trigger: Trigger, note: str) -> None:
+        transition = PHASES[self.phase].transitions.get(trigger)
+        assert transition is not None, (self.phase, trigger)
+        self.phase, self.note, self.open_request, self.until_ms = transition.to, note, 0, None
+        self.active = PHASES[transition.to].acts
+        self.cleaning_up = Trigger.CLEAN in PHASES[transition.to].transitions
+
+    # --- requesting admission (rule R2) -------------------------------------------------------------------------------
+
+    def request_admission(self) -> None:
+        """Open a new request. The lease must be valid, and nothing from an earlier incarnation may be running."""
+        assert self.phase is NodePhase.ASKING
+        self.request_count += 1
+        self.open_request = self.request_count
+
+    @property
+    def has_requested(self) -> bool:
+        """Whether this service process has ever requested admission."""
+        return self.request_count > 0
+
+    def cancel_request(self) -> None:
+        """Void the open request, because the lease had a gap or the quorum changed."""
+        self.open_request = 0
+
+    def is_granted(self, member: Node, boot: int) -> bool:
+        """Return whether the node's entry in the configuration grants the open request."""
+        if self.phase is not NodePhase.ASKING or not self.open_request:
+            return False
+        if (member.boot, member.attempt) != (boot, self.open_request):
+            return False
+        if not member.up:
+            # A snapshot skipped over both the admission and a later NodeDown.
+            self.cancel_request()
+        return member.up
+
+    def admitted(self, incarnation: int) -> None:
+        """Enter MEMBER with the given incarnation."""
+        self._transition(Trigger.ADMITTED, "")
+        self.incarnation = incarnation
+
+    # --- releasing resources (rules R2 to R4) -------------------------------------------------------------------------
+
+    def membership_end_reason(self, member: Node | None) -> str:
+        """Return why the configuration ends this node's membership, or an empty string if it does not."""
+        if self.phase is not NodePhase.MEMBER:
+            return ""
+        if member is None:
+            return "this node was evicted"
+        if member.up and member.incarnation == self.incarnation:
+            return ""
+        return f"the other nodes declared this node down ({member.down_because or 'it has joined again since'})"
+
+    def released(self, reason: str, until_ms: int) -> None:
+        """End the incarnation. All resources must be suspended or terminated by ``until_ms``."""
+        self._transition(Trigger.OVER, f"it released what needs quorum because {reason}")
+        self.until_ms = until_ms
+
+    def overdue(self, now_ms: int) -> str:
+        """Return the reason to self-fence if the clean-up deadline has passed. The reason is returned only once."""
+        if not self.cleaning_up or self.until_ms is None or now_ms < self.until_ms:
+            return ""
+        self.until_ms = None
+        if self.phase is NodePhase.STARTING:
+            return (
+                f"resources left by the previous service process were not terminated within {LEFTOVERS_TIMEOUT_MS} ms"
+            )
+        return "resources were not terminated within the release budget"
+
+    def paused(self, until_ms: int) -> None:
+        """Extend the clean-up deadline after a pause of the process, so that queued monitor reports are
+        handled first.
+        """
+        if self.cleaning_up and self.until_ms is not None:
+            self.until_ms = max(self.until_ms, until_ms)
+
+    @property
+    def has_fence_deadline(self) -> bool:
+        """Whether the node self-fences if resources still run at ``until_ms``."""
+        return self.until_ms is not None and (self.cleaning_up or self.phase is NodePhase.STOPPING)
+
+    def discount_pause(self, paused_ms: int) -> None:
+        """Postpone that deadline by a time in which the whole machine was paused."""
+        if self.until_ms is not None and self.has_fence_deadline:
+            self.until_ms += paused_ms
+
+    def cleaned(self) -> None:
+        """Record that nothing from an earlier incarnation is left."""
+        self._transition(Trigger.CLEAN, self.note if self.incarnation else "")
+
+    def unclean(self) -> None:
+        """Return to STARTING: the node cannot claim to run nothing until its monitors have cleaned up."""
+        self._transition(Trigger.UNCLEAN, self.note)
+
+    # --- stopping -----------------------------------------------------------------------------------------------------
+
+    def leave(self, now_ms: int, *, progresses: bool = False) -> bool:
+        """Start or continue handing over a member's groups. Return whether the time for that has expired."""
+        self.stop_wanted = True
+        if self.until_ms is None or progresses:
+            self.until_ms = now_ms + STOP_TIMEOUT_MS
+        return now_ms >= self.until_ms
+
+    def handed_over(self, until_ms: int) -> None:
+        """Enter STOPPING. The remaining resources must be terminated by ``until_ms``."""
+        self._transition(Trigger.HANDED_OVER, STOPPING)
+        self.until_ms = until_ms
+
+    def ended(self) -> None:
+        """Enter STOPPED."""
+        self._transition(Trigger.ENDED, self.note)

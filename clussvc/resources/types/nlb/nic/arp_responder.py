@@ -1,0 +1,93 @@
+"""ARP and IPv6 neighbour discovery responder for the virtual addresses, on a packet socket.
+
+A classic BPF filter drops all other frames in the kernel, before this process wakes up. The replies are built by
+:mod:`clussvc.nlb.packets.neighbour`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import socket
+import struct
+from collections.abc import Sequence
+from typing import Final
+
+from clussvc.nlb.mac import Address
+from clussvc.nlb.packets.neighbour import announcement, build_reply
+from clussvc.system.net.rtnetlink import Link
+
+_ETH_P_ALL: Final = 3
+_SO_ATTACH_FILTER: Final = 26
+_FRAME_BYTES_MAX: Final = 256
+"""Number of bytes read from a frame. Longer frames are truncated, but every request is shorter than this."""
+_FRAMES_AT_ONCE: Final = 64
+
+_FILTER: Final = (
+    (0x28, 0, 0, 12),  # ldh [12]: the EtherType
+    (0x15, 5, 0, 0x0806),  # ARP: accept
+    (0x15, 0, 5, 0x86DD),  # not IPv6: drop
+    (0x30, 0, 0, 20),  # ldb [20]: the next header
+    (0x15, 0, 3, 58),  # not ICMPv6: drop
+    (0x30, 0, 0, 54),  # ldb [54]: the type
+    (0x15, 0, 1, 135),  # not a neighbour solicitation: drop
+    (0x06, 0, 0, _FRAME_BYTES_MAX),
+    (0x06, 0, 0, 0),
+)
+"""Classic BPF instructions: code, jump if true, jump if false, operand."""
+
+
+class ArpResponder:
+    """The responder on one interface. Call :meth:`serve` when ``fileno`` becomes readable."""
+
+    def __init__(self, link: Link, vips: Sequence[Address], cluster_mac: bytes) -> None:
+        """Open the socket. Raises OSError."""
+        self._vips = frozenset(vips)
+        self._cluster_mac = cluster_mac
+        self._own_mac = link.hardware
+        self.answered = 0
+        self.has_received = False
+        """Set by every frame from another machine. The caller clears it."""
+        self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
+        try:
+            program = b"".join(struct.pack("=HBBI", *instruction) for instruction in _FILTER)
+            buffer = ctypes.create_string_buffer(program)
+            # The structure holds a pointer, so it uses native alignment.
+            packed = struct.pack("@HP", len(_FILTER), ctypes.addressof(buffer))
+            self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, packed)
+            self._socket.bind((link.name, _ETH_P_ALL))
+            self._socket.setblocking(False)
+        except BaseException:
+            self._socket.close()
+            raise
+
+    def fileno(self) -> int:
+        """Return the socket's descriptor, for a selector."""
+        return self._socket.fileno()
+
+    def serve(self, *, answer: bool = True) -> None:
+        """Answer or discard a bounded number of pending requests. The rest are left for the next call."""
+        for _ in range(_FRAMES_AT_ONCE):
+            try:
+                frame, where = self._socket.recvfrom(_FRAME_BYTES_MAX)
+            except (BlockingIOError, OSError):
+                return
+            if where[2] == socket.PACKET_OUTGOING:
+                continue
+            self.has_received = True
+            reply = build_reply(frame, self._vips, self._cluster_mac, self._own_mac) if answer else None
+            if reply is not None:
+                # A link that goes down is reported elsewhere, and the neighbour repeats its request.
+                with contextlib.suppress(OSError):
+                    self._socket.send(reply)
+                    self.answered += 1
+
+    def announce(self) -> None:
+        """Announce the virtual addresses by gratuitous ARP or unsolicited neighbour advertisement."""
+        for vip in sorted(self._vips, key=str):
+            with contextlib.suppress(OSError):
+                self._socket.send(announcement(vip, self._cluster_mac, self._own_mac))
+
+    def close(self) -> None:
+        """Stop answering."""
+        self._socket.close()

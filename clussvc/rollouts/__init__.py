@@ -1,0 +1,1 @@
+"""Rolling changes: deployments of applications, and the patching of nodes."""

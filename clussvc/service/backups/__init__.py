@@ -1,0 +1,1 @@
+"""Backups of the configuration, and the recovery of a cluster from one."""

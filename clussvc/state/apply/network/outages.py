@@ -1,0 +1,58 @@
+"""Events for nodes that are cut off from a client network (:mod:`clussvc.model.outages.network`)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from clussvc.model.config import Config, Network
+from clussvc.model.ids import NodeId
+from clussvc.model.outages.network import CUT_OFF, ONE_PEER, PINGS_WORK, RECONNECTED, UNLOCATED, with_delay
+from clussvc.model.records import Record
+from clussvc.model.states import InterfaceState
+from clussvc.state.nodes.connectivity import failure_reason, interface_states, no_problems_reported, reported_interface
+from clussvc.state.result import event_records
+from clussvc.state.updates import ReportInterfaces, Update
+
+
+def cut_off_events(before: Config, after: Config, update: Update) -> Iterator[Record]:
+    """Yield an event for each node that is up and has lost or regained a client network.
+
+    They are informational, because the events of the interfaces already cause the notifications.
+    """
+    if no_problems_reported(before) and no_problems_reported(after):
+        return
+    earlier = {network.id: network for network in before.all_networks}
+    for network in after.all_networks:
+        was, now = _cut_off(before, earlier.get(network.id)), _cut_off(after, network)
+        for key in sorted(was.keys() | now.keys()):
+            node, old, new = after.nodes.get(key), was.get(key), now.get(key)
+            if node is None or not node.up or (old and new and (old in UNLOCATED) == (new in UNLOCATED)):
+                continue
+            own = update if isinstance(update, ReportInterfaces) and update.node == key else None
+            if new:
+                name, verb = CUT_OFF, "may be" if new in UNLOCATED else "is"
+                message = f"Node {node.name} {verb} cut off from network {network.name}: {new}."
+                because = with_delay(new, own.silent_ms if own else 0)
+            else:
+                name, message = RECONNECTED, f"Node {node.name} is no longer cut off from network {network.name}."
+                because = with_delay("its fault is no longer reported", own.restored_ms if own else 0)
+            yield from event_records(
+                name, message, kind="network", subject=network.name, because=because, node=node.name
+            )
+
+
+def _cut_off(config: Config, network: Network | None) -> dict[NodeId, str]:
+    """Return the nodes whose interface has failed or reaches no other one, each with the reason."""
+    if network is None or not network.client:
+        return {}
+    states = interface_states(config, network)
+    reports = {key: reported_interface(config.nodes[key], network.position) for key in states if config.nodes[key].up}
+    found = {}
+    for key, report in reports.items():
+        peers = {other for other, each in reports.items() if other != key and not each.trouble}
+        if states[key] is InterfaceState.FAILED:
+            found[key] = failure_reason(config, network, key)
+        elif states[key] is InterfaceState.UNREACHABLE and peers <= set(report.silent):
+            doubt = PINGS_WORK if network.ping_targets else ONE_PEER if len(peers) == 1 else ""
+            found[key] = doubt or "it reaches no other node there"
+    return found

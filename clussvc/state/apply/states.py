@@ -1,0 +1,218 @@
+"""Handler for the owners' reports of resource states, and the resulting resource and group events."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.records import Record
+from clussvc.model.reports import Report, Severity, stale
+from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, naming_node, root_cause
+from clussvc.model.sentences.resource_events import UNWANTED
+from clussvc.model.states import GroupState, ResourceState
+from clussvc.state.resources.alternatives import is_idle, without_spares
+from clussvc.state.resources.group_state import group_state
+from clussvc.state.result import (
+    Accepted,
+    Result,
+    event_records,
+    find_node,
+    with_resources,
+    with_state,
+    without_ignored_failure,
+)
+from clussvc.state.updates import ReportStates, ResourceFailure, SetResourceWarning
+
+LATE_MS = 1_000
+"""The event of a failure includes its age if it is reported at least this late."""
+ESTABLISHED_MS = 10_000
+"""A resource that has been online for this long is not part of the same start as one that comes online now."""
+
+_GROUP_EVENTS = {
+    GroupState.ONLINE: ("group.online", 1201, Severity.INFORMATION, "is online"),
+    GroupState.FAILED: ("group.failed", 1202, Severity.ERROR, "has failed"),
+    GroupState.OFFLINE: ("group.offline", 1204, Severity.INFORMATION, "is offline"),
+}
+
+
+def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
+    """Store the states that an owner reports. Late reports about groups that it no longer owns are ignored."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up or node.incarnation != update.incarnation:
+        return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
+    config = _with_starts(config, update)
+    changed: dict[str, Resource] = {}
+    records = [record for failure in update.failures for record in _failure_record(config, failure, node.name)]
+    for failure in update.failures:
+        if (known := changed.get(failure.resource) or config.resources.get(failure.resource)) is not None:
+            changed[known.id] = _with_failure(known, failure, node.id, at_ms)
+    for line in update.lines:
+        known = changed.get(line.resource) or config.resources.get(line.resource)
+        if known is None or config.groups[known.group].owned != node.id:
+            continue
+        if (known.state, known.detail) == (line.state, line.detail):
+            continue
+        updated = with_state(known, line.state, line.detail, at_ms)
+        changed[updated.id] = updated
+        if known.state is not updated.state:
+            records += _resource_records(updated, node.name)
+    if not changed:
+        return Accepted(config=config, records=tuple(records))
+    reported = with_resources(config, (_with_recovery(config, each) for each in changed.values()))
+    affected = list(dict.fromkeys(resource.group for resource in changed.values()))
+    records += _group_records(config, reported, affected, node.name, at_ms)
+    return Accepted(config=reported, records=tuple(records))
+
+
+def _with_starts(config: Config, update: ReportStates) -> Config:
+    known = (config.resources[key] for key in sorted(update.starts) if key in config.resources)
+    owned = (resource for resource in known if config.groups[resource.group].owned == update.node)
+    changed = [replace(resource, start=update.starts[resource.id]) for resource in owned]
+    return with_resources(config, changed) if changed else config
+
+
+def set_ignored_failure(config: Config, resource: Resource, update: SetResourceWarning) -> Result:
+    """Record that a resource has failed in maintenance mode, or has recovered by itself.
+
+    Its stored state stays Online, so that nothing acts on it. Its events are those of any failure or recovery.
+    """
+    group, node = config.groups[resource.group], config.node_name(update.node)
+    running = group.owned == update.node and resource.state is ResourceState.ONLINE
+    if not running or bool(update.text) == (IGNORED_FAILURE in resource.warnings):
+        return Accepted(config=config)
+    if update.text:
+        changed = replace(resource, warnings={**resource.warnings, IGNORED_FAILURE: update.text})
+        because = "it is not restarted in maintenance mode"
+        records = _failure_record(
+            config, ResourceFailure(resource=resource.id, detail=update.text, because=because), node
+        )
+    else:
+        changed = without_ignored_failure(resource)
+        records = _resource_records(changed, node)
+    after = with_resources(config, [changed])
+    records += tuple(_group_records(config, after, [group.id], node))
+    return Accepted(config=after, records=records)
+
+
+def _with_failure(resource: Resource, failure: ResourceFailure, node: NodeId, at_ms: int) -> Resource:
+    """Replace the node's failure record, and drop records that the resource recovered from over a RestartPeriod ago."""
+    last_ms = max(0, at_ms - failure.ago_ms)
+    kept = {
+        each.node: each
+        for each in resource.failures
+        if not each.recovered or last_ms - each.last_ms < resource.restart_period_ms
+    }
+    earlier = kept.pop(node, None)
+    record = NodeFailure(
+        node=node,
+        detail=failure.detail,
+        first_ms=earlier.first_ms if earlier else last_ms,
+        last_ms=last_ms,
+        count=failure.count + (earlier.count if earlier else 0),
+    )
+    # A failure and the restart may arrive in one report, which then has no change of state.
+    since_ms = at_ms if resource.state is ResourceState.ONLINE else resource.since_ms
+    return replace(without_ignored_failure(resource), failures=(*kept.values(), record), since_ms=since_ms, replaced={})
+
+
+def _with_recovery(config: Config, resource: Resource) -> Resource:
+    # An idle alternative has been replaced by another one, so its failures elsewhere are over too.
+    if not resource.failures or not (resource.state is ResourceState.ONLINE or is_idle(resource)):
+        return resource
+    owner = config.groups[resource.group].owned
+    failures = (
+        replace(each, recovered=True, ran_again=each.ran_again or each.node == owner) for each in resource.failures
+    )
+    return replace(resource, failures=tuple(failures))
+
+
+def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tuple[Record, ...]:
+    """Return the event for a failure. There is one whether or not the state Failed was ever reported."""
+    resource = config.resources.get(failure.resource)
+    if resource is None:
+        return ()
+    detail = (failure.detail or "its monitor gave no reason").rstrip(".")
+    often = "failed" if failure.count == 1 else f"failed {failure.count} times"
+    last = "" if failure.count == 1 else "most recently: "
+    late = f"reported {failure.ago_ms / 1000:.0f} s later" if failure.ago_ms >= LATE_MS else ""
+    return event_records(
+        "resource.failed",
+        f"Resource {resource.name} {often} on {node}: {last}{naming_node(root_cause(detail), node)}.",
+        kind="resource",
+        subject=resource.name,
+        because="; ".join(part for part in (detail, failure.because, late) if part),
+        event_id=1069,
+        severity=Severity.ERROR,
+        node=node,
+    )
+
+
+def _resource_records(resource: Resource, node: str) -> tuple[Record, ...]:
+    """Return the event for a resource that is now online or offline. Pending states have none, and failures have their
+    own.
+    """
+    name = resource.name
+    if resource.state in (ResourceState.ONLINE, ResourceState.OFFLINE):
+        state_name = resource.state.value.lower()
+        because = resource.detail or f"{node} reported it"
+        return event_records(
+            f"resource.{state_name}",
+            f"Resource {name} is {state_name} on {node}.",
+            kind="resource",
+            subject=name,
+            because=because,
+            node=node,
+        )
+    return ()
+
+
+def _group_records(before: Config, after: Config, groups: list[GroupId], node: str, at_ms: int = 0) -> Iterable[Record]:
+    """Yield one event for each of these groups whose state has become online, failed or offline."""
+    old, new = _members(before, groups), _members(after, groups)
+    for group_id in groups:
+        state = group_state(new[group_id])
+        if state is not group_state(old[group_id]) and state in _GROUP_EVENTS:
+            detail = _latecomers(old[group_id], at_ms) if state is GroupState.ONLINE else ""
+            yield from _group_record(after.groups[group_id], state, new[group_id], node, detail)
+
+
+def _latecomers(before: list[Resource], at_ms: int) -> str:
+    """Name the resources that complete a group whose others have long been online, lest it read as a new start."""
+    running = [each for each in before if each.state is ResourceState.ONLINE]
+    if not running or not all(0 < each.since_ms <= at_ms - ESTABLISHED_MS for each in running):
+        return ""
+    names = ", ".join([each.name for each in before if each.state is not ResourceState.ONLINE][:12])
+    return f", now including {names}; its other resources were already online"
+
+
+def _members(config: Config, groups: list[GroupId]) -> dict[GroupId, list[Resource]]:
+    return {group: without_spares(map(_as_observed, config.resources_of(group))) for group in groups}
+
+
+def _as_observed(resource: Resource) -> Resource:
+    return replace(resource, state=ResourceState.FAILED) if IGNORED_FAILURE in resource.warnings else resource
+
+
+def _group_record(
+    group: Group, state: GroupState, resources: list[Resource], node: str, detail: str
+) -> tuple[Record, ...]:
+    name, event_id, severity, description = _GROUP_EVENTS[state]
+    failed = [resource.name for resource in resources if resource.state is ResourceState.FAILED]
+    because = f"failed: {', '.join(failed[:12])}" if failed else f"all of its resources are {state.value.lower()}"
+    running = (resource for resource in resources if resource.state is ResourceState.ONLINE)
+    if state is GroupState.ONLINE and not all(resource.persistent_state for resource in running):
+        because += UNWANTED
+    return event_records(
+        name,
+        f"Group {group.name} {description} on {node}{detail}.",
+        kind="group",
+        subject=group.name,
+        because=because,
+        event_id=event_id,
+        severity=severity,
+        node=node,
+    )

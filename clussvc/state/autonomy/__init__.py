@@ -1,0 +1,1 @@
+"""Which parallel groups may run without quorum."""

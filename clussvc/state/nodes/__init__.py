@@ -1,0 +1,1 @@
+"""Rules about nodes that ``apply`` checks: votes, connectivity, fencing levels and leases."""

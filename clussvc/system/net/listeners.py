@@ -1,0 +1,69 @@
+"""Finds the process that listens on a TCP port, from the socket tables in /proc."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from clussvc.system.process.procfs import all_processes, open_files
+
+_LISTEN: Final = "0A"
+
+IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
+
+
+def describe_listener(port: int, address: str = "") -> str:
+    """Return the name and id of the process that blocks the port at that address, or by default at any address.
+
+    The result is empty if there is none, or if it is not visible: it may belong to the kernel, another user or another
+    PID namespace. Of several processes that share the socket, the one with the lowest id is named.
+    """
+    sockets = {f"socket:[{inode}]" for inode in _listening_inodes(port, address)}
+    for pid in all_processes() if sockets else ():
+        with contextlib.suppress(OSError):  # The process has exited, or may not be inspected.
+            if not sockets.isdisjoint(open_files(pid)):
+                return f"{Path(f'/proc/{pid}/comm').read_text(errors='replace').strip()} (pid {pid})"
+    return ""
+
+
+def listening_addresses(pid: int, port: int) -> set[IpAddress]:
+    """Return the addresses at which a process listens on the port. Raises OSError."""
+    files = set(open_files(pid))
+    return {bound for bound, inode in _listeners(port) if f"socket:[{inode}]" in files}
+
+
+def _listening_inodes(port: int, address: str) -> Iterator[str]:
+    try:
+        wanted = ipaddress.ip_address(address.partition("%")[0])
+    except ValueError:
+        wanted = ipaddress.ip_address(0)
+    listeners = [*_listeners(port)]
+    # A listener of the other family may be the server itself, and counts only if nothing else explains the conflict.
+    same_family = [(bound, inode) for bound, inode in listeners if bound.version == wanted.version]
+    for candidates in (same_family, listeners):
+        inodes = [
+            inode for bound, inode in candidates if bound.is_unspecified or wanted.is_unspecified or bound == wanted
+        ]
+        if inodes:
+            yield from inodes
+            return
+
+
+def _listeners(port: int) -> Iterator[tuple[IpAddress, str]]:
+    """Yield the address and the inode of each socket that listens on the port."""
+    for table in ("tcp", "tcp6"):
+        with contextlib.suppress(OSError), Path("/proc/thread-self/net", table).open() as lines:
+            next(lines, None)
+            for fields in map(str.split, lines):
+                if fields[3] != _LISTEN:
+                    break  # Listeners come first, and the connections can be many.
+                if fields[1].endswith(f":{port:04X}"):
+                    # The kernel prints each 32-bit word of the address in host byte order.
+                    words = bytes.fromhex(fields[1].partition(":")[0])
+                    count = len(words) // 4
+                    packed = struct.pack(f"={count}I", *struct.unpack(f">{count}I", words))
+                    yield ipaddress.ip_address(packed), fields[9]

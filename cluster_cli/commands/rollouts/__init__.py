@@ -1,0 +1,1 @@
+"""The commands ``deploy`` and ``patch``."""

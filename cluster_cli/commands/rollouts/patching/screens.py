@@ -1,0 +1,115 @@
+"""The screens of ``cluster patch``."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Final
+
+from clussvc.model.user_input import units
+from clussvc.model.user_input.phrases import abbreviated
+from clussvc.plugin.commands.output import render, tables, terminal
+from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.session import Session
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview
+    from clussvc.api.results.patching import PatchedNode, PatchMove, PatchReport, PatchStatus, PlannedNode
+
+PENDING_SHOWN_MAX: Final = 30
+GROUPS_SHOWN_MAX: Final = 30
+
+
+def preview(session: Session, planned: OperationPreview) -> Screen:
+    """Show what a run would do."""
+    details = planned["details"]
+    rows: list[PlannedNode] = details["nodes"]
+    cells = [(row["node"], _pending_count(row), _planned_moves(row), ", ".join(row["stops"]) or "-") for row in rows]
+    lines = [f"The nodes would be patched in this order (reboot: {details['reboot']}):"]
+    lines += terminal.table(("NODE", "UPDATES", "MOVES", "STOPS"), cells, session.paint)
+    for row in rows:
+        pending = row["host"].get("pending")
+        if pending:
+            lines.append(f"{row['node']} would update: {abbreviated(pending, PENDING_SHOWN_MAX)}")
+        reason = row["host"].get("reboot_reason")
+        if reason:
+            lines.append(f"{row['node']} already needs a reboot, because {reason}.")
+    if any(row["host"].get("pending") is not None for row in rows):
+        lines.append("The package lists were not refreshed. A node that turns out to be up to date is not drained.")
+    lines += _final_nodes(details["groups"], "would end up")
+    if details["groups"]:
+        lines.append("Each target is chosen just before the move, so it can differ.")
+    lines += [f"Warning: {warning}" for warning in (*planned["risks"], *planned["warnings"])]
+    if planned["risks"]:
+        lines.append(f"The run would be refused without {session.option('force')}.")
+    text = render.printable("\n".join([*lines, "Nothing was changed."]))
+    return Screen(text=text, data={**planned, **details, "done": text})
+
+
+def report(session: Session, run: PatchReport, *, with_error: bool = False) -> str:
+    """Show the report of a run."""
+    cells = [_cells(row) for row in run["nodes"]]
+    lines = [_headline(run)]
+    if cells:
+        lines += terminal.table(("NODE", "OUTCOME", "PACKAGES", "REBOOTED", "DURATION", "MOVED"), cells, session.paint)
+    details = [run["progress"]] if run["progress"] else []
+    for row in run["nodes"]:
+        if row["packages"]:
+            changed = abbreviated(row["packages"], len(row["packages"]), row["package_count"])
+            details.append(f"{row['node']} changed: {changed}")
+        details += [f"{row['node']}: {note}" for note in row["notes"]]
+    details += _final_nodes(run["groups"], "ended up")
+    if run.get("shortened"):
+        details.append("This report is shortened: it does not list every package, move and group.")
+    if run["output"]:
+        details += ["Last output:", textwrap.indent(run["output"], "  ")]
+    if with_error:
+        details += filter(None, (run["error"], run["remedy"]))
+    return "\n".join([*lines, *map(render.printable, details)])
+
+
+def status(session: Session, patching: PatchStatus) -> str:
+    """Show the settings, the next window and the latest run."""
+    settings = patching["settings"] | {"PatchCommand": patching["settings"]["PatchCommand"] or "(apt, dnf or zypper)"}
+    window = patching["next_window"]
+    due = patching["due_window"]
+    run = patching["last_run"]
+    facts = [
+        *settings.items(),
+        ("Waiting to start", due and f"the run of {due['start']}, until {due['end']}"),
+        ("Blocked, because", patching["obstacle"] or None),
+        ("Next window", f"{window['start']} to {window['end']}" if window else "none"),
+        ("Latest run", _headline(run) if run else "none"),
+    ]
+    return "\n".join(tables.facts(facts, session.paint))
+
+
+def _headline(run: PatchReport) -> str:
+    started = f"{render.utc(run['started_ms'])[:19]} UTC"
+    return f"Patch run {run['operation']}, started {started} by {terminal.cell(run['author'])}: {run['status']}."
+
+
+def _cells(row: PatchedNode) -> tuple[object, ...]:
+    if row["outcome"] == "not started":
+        return row["node"], row["outcome"], "-", "-", "-", "-"
+    duration = "-" if row["outcome"] == "running" else units.rounded(row["duration_s"], "s")
+    rebooted = "yes" if row["rebooted"] else "started" if row.get("reboot_started") else "no"
+    return row["node"], row["outcome"], str(row["package_count"]), rebooted, duration, _moves(row["moves"])
+
+
+def _pending_count(row: PlannedNode) -> str:
+    pending = row["host"].get("pending")
+    return "unknown" if pending is None else str(len(pending))
+
+
+def _planned_moves(row: PlannedNode) -> str:
+    return _moves(row["moves"]) if row.get("simulated", True) else "unknown"
+
+
+def _moves(moves: Sequence[PatchMove]) -> str:
+    return abbreviated([f"{move['group']} to {move['target']}" for move in moves], GROUPS_SHOWN_MAX) or "-"
+
+
+def _final_nodes(groups: Mapping[str, str], verb: str) -> list[str]:
+    places = abbreviated([f"{group} on {node}" for group, node in groups.items()], GROUPS_SHOWN_MAX)
+    return [f"The moved groups {verb} here: {places}."] if places else []
