@@ -20,7 +20,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from clussvc.model.user_input.text import width
 from cluster_cli.monitor.layout import Cursor, MonitorData, cut, page, wrapped
-from tests.adapters.metrics.test_server import add
+from tests.adapters.admin.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 
 pytestmark = pytest.mark.suite("loopback")

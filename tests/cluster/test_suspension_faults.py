@@ -20,7 +20,7 @@ from clussvc.model.settings import find_profile
 from clussvc.system.process.cgroups import NO_FREEZER
 from cluster_cli.lab.cluster import GroupState
 from cluster_cli.lab.lab import Node, children_of, eventually
-from tests.adapters.fencing import test_watchdog
+from tests.adapters.monitor.fencing import test_watchdog
 from tests.adapters.resources.suspending import needs_freezer
 from tests.adapters.resources.types.disk.machine import needs_loops
 from tests.lab.cluster import Cluster

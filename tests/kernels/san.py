@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.system.storage.multipath.paths import ScsiPath
-from tests.adapters.quorum.kernel_target import CORE, ISCSI
+from tests.adapters.consensus.devices.kernel_target import CORE, ISCSI
 from tests.adapters.resources.conftest import wait_until
 
 needs_multipath = pytest.mark.skipif(

@@ -9,8 +9,8 @@ import pytest
 from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.devices.factory import open_device
 from clussvc.model.errors import ClusterError
-from tests.adapters.quorum.device_fixtures import sector
-from tests.adapters.quorum.test_contract import refused
+from tests.adapters.consensus.devices.device_fixtures import sector
+from tests.adapters.consensus.devices.test_contract import refused
 from tests.kernels.san import San, needs_multipath
 
 pytestmark = needs_multipath

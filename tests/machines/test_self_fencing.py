@@ -26,7 +26,10 @@ def looks_alive(resource):
     return True
 is_alive = looks_alive
 """
-SHARING = "python -c 'import pathlib, clussvc.monitor.fencing.machine as m; print(m.Machine(pathlib.Path(\"/\")).sharing_problem())'"
+SHARING = (
+    "python -c 'import pathlib, clussvc.monitor.fencing.machine as m; "
+    'print(m.Machine(pathlib.Path("/")).sharing_problem())\''
+)
 
 
 def cluster(machine, words, *, succeeds=True):

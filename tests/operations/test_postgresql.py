@@ -16,7 +16,7 @@ from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
 from tests.operations.test_deployment import refusal
 from tests.unit.groups import samples
-from tests.unit.resource_manager.hooks.samples import verdicts
+from tests.unit.state.hooks.samples import verdicts
 
 RESTORE = postgresql_requests.restore("SQL", name="point", node="NODE2")
 

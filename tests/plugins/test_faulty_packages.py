@@ -29,10 +29,10 @@ from clussvc.state.instances import possible_nodes
 from clussvc.state.result import with_resources
 from clussvc.state.updates import CreateGroup, CreateResource, RegisterType, ReportMissingTypes
 from clussvc.system.codec import encode_config
-from tests.adapters.quorum.type_site import install
+from tests.adapters.consensus.devices.type_site import install
 from tests.cli.fake_access import FakeAccess
-from tests.unit.global_update.apply.test_resource_types import BUILT_IN
-from tests.unit.global_update.world import CREATE_CLUSTER, N1, N2, World, join
+from tests.unit.state.apply.test_resource_types import BUILT_IN
+from tests.unit.state.world import CREATE_CLUSTER, N1, N2, World, join
 from tests.waiting import wait_until
 
 PAGE = Path(__file__).parents[2] / "docs/plugins/checks.md"

@@ -10,7 +10,7 @@ from clussvc.state.checks import eligibility
 from clussvc.state.instances import possible_nodes
 from clussvc.state.updates import RegisterType, SetResourceProperties
 from tests.plugins.test_faulty_packages import declared, registrar_of, status, world_with
-from tests.unit.global_update.world import N1
+from tests.unit.state.world import N1
 
 SIZE = PropertyInfo(name="Size", kind="D", unit="MiB")
 KEY = PropertyInfo(name="Key", kind="S", secret=True)

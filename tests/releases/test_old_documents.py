@@ -24,7 +24,7 @@ from clussvc.model.states import ResourceState
 from clussvc.service.main import _parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config
-from tests.adapters.quorum.type_site import install
+from tests.adapters.consensus.devices.type_site import install
 from tests.adapters.resources.conftest import Driver, spec
 from tests.cli.fake_access import FakeAccess
 from tests.docs import test_examples as checks

@@ -23,7 +23,7 @@ from clussvc.state.format_versions import allowed_at_level
 from clussvc.state.recent_requests import without_prose
 from clussvc.system import codec
 from tests.releases.released import PREVIOUS, released
-from tests.unit.global_update.apply import test_invariants as laws
+from tests.unit.state.apply import test_invariants as laws
 
 pytestmark = pytest.mark.suite("compatibility")
 
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.suite("compatibility")
 OLD_NODE = """
 import sys
 from clussvc import codec
-from clussvc.state.apply.entry import apply
+from clussvc.global_update.apply.entry import apply
 for line in sys.stdin:
     config, proposal = map(bytes.fromhex, line.split())
     applied = apply(codec.decode_config(config), codec.decode_proposal(proposal))
@@ -40,7 +40,7 @@ for line in sys.stdin:
 OLD_TYPES = """
 import json
 from clussvc import codec
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.types.catalogue import built_in_declarations
 print(json.dumps(codec.to_plain(codec.without_unused_traits(built_in_declarations()))))
 """
 

@@ -29,7 +29,7 @@ Usage: script/test [TIER or SUITE ...]   the tier "default" if none is named; "a
        script/test oldest --minutes N    the suites that have waited longest for a pass and fit into N minutes
        script/test SWEEP --minutes N     fuzz, soak, torture or mirror-soak with another time budget
        script/test SUITE ARGUMENTS       the arguments go to pytest, or to the suite's script
-       script/test PYTEST-ARGUMENTS      any tests, such as tests/unit/test_codec.py
+       script/test PYTEST-ARGUMENTS      any tests, such as tests/unit/system/test_codec.py
 
 An interrupted run continues when you repeat the command, unless the source has changed or you add --restart.
 A whole pass of a committed source is recorded in tests/passes.jsonl, unless you name nothing or add --no-record.

@@ -10,7 +10,7 @@ from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.state.updates import GroupReleased, MoveGroup, NodeDown, OnlineGroup, PauseNode, SetGroupProperties
-from tests.unit.global_update.world import (
+from tests.unit.state.world import (
     N1,
     N2,
     N3,

@@ -38,7 +38,7 @@ from clussvc.system.storage.mounts import mounts
 from clussvc.system.syscalls import boottime_ms
 from tests.adapters.resources.conftest import COMMAND, WAIT_S, Driver, alive, read_pid, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
-from tests.unit.global_update.world import three_nodes
+from tests.unit.state.world import three_nodes
 
 pytestmark = needs_freezer
 

@@ -9,7 +9,7 @@ from clussvc.model.states import ResourceState
 from clussvc.service.connections import peer_link, worker
 from clussvc.service.connections.worker import ConnectionResetter
 from cluster_cli.lab.lab import eventually
-from tests.adapters.linux.test_tickle import SERVER, lose, network, pytestmark  # noqa: F401
+from tests.adapters.system.test_tickle import SERVER, lose, network, pytestmark  # noqa: F401
 from tests.unit.groups.samples import N1, N2, cluster, group, resource
 
 VALUES = {"Address": SERVER[4], "SubnetMask": "24", "ResetConnections": 1}

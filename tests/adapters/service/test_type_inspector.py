@@ -11,7 +11,7 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.service.resource_types import inspector as type_inspector
 from clussvc.service.resource_types.inspector import TypeInspector
-from tests.adapters.quorum.type_site import install, install_marker_file
+from tests.adapters.consensus.devices.type_site import install, install_marker_file
 
 ODD = """
 import os, time

@@ -11,7 +11,7 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.setup.local_addresses import check_local_addresses, loopback_note
-from tests.adapters.quorum.tgt_target import NamespaceThread
+from tests.adapters.consensus.devices.tgt_target import NamespaceThread
 
 pytestmark = [
     pytest.mark.namespaces,

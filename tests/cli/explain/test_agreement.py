@@ -15,7 +15,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel, LinkFault
 from clussvc.state import updates
-from tests.adapters.metrics.test_server import add
+from tests.adapters.admin.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 from tests.cli.test_screens import PROGRAMS
 from tests.unit.diagnostics.samples import PORT_TAKEN, reported

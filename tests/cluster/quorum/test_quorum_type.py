@@ -11,7 +11,7 @@ import pytest
 
 from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, Node, children_of, eventually
-from tests.adapters.quorum.type_site import install_locked_file, install_marker_file
+from tests.adapters.consensus.devices.type_site import install_locked_file, install_marker_file
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE, change_quorum
 from tests.lab.cluster import Cluster

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from cluster_cli.lab.lab import Lab, eventually
-from tests.adapters.quorum.type_site import install
+from tests.adapters.consensus.devices.type_site import install
 from tests.cluster.timing import LONG_LEASE
 from tests.lab.cluster import Cluster
 from tests.plugins.test_faulty_packages import CACHE

@@ -3,7 +3,7 @@
 The revert is always detectable here: the node's progress is recorded outside the directory, or the hypervisor reports
 the revert. No acknowledged change may be lost as long as every majority contains a node that was not reverted, so no
 more nodes than that are reverted at once. Undetectable reverts are tested with the Raft log alone
-(tests/adapters/raft/test_reverted_nodes.py), because the checker would have no true history to compare with.
+(tests/adapters/consensus/raft/test_reverted_nodes.py), because the checker would have no true history to compare with.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 import pytest
 
 from cluster_cli.lab.lab import NETWORK, eventually
-from tests.adapters.quorum.stores.fake_store import write_certificate
+from tests.adapters.consensus.devices.stores.fake_store import write_certificate
 
 CACHE = Path(os.environ.get("CLUSSVC_TEST_CACHE", "/var/cache/clussvc-tests"))
 WEED = CACHE / "seaweedfs/bin/weed"

@@ -10,7 +10,7 @@ from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
-from tests.unit.resource_manager.hooks.samples import refusals
+from tests.unit.state.hooks.samples import refusals
 
 ROUTED = cluster(
     *(

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.model.config import Resource
 from tests.unit.groups.test_promotion import world_of
-from tests.unit.resource_manager.hooks.samples import refusals
+from tests.unit.state.hooks.samples import refusals
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ from dataclasses import replace
 from clussvc.groups.resources.property_changes import CHANGES_MAX, PropertyChanges
 from clussvc.model.monitor_messages import PropertyChanged
 from clussvc.state.notice_queue import QUEUE_MAX, NoticeQueue
-from tests.unit.global_update.test_notices import SLOW, running
-from tests.unit.global_update.world import APP, N1
+from tests.unit.state.test_notices import SLOW, running
+from tests.unit.state.world import APP, N1
 
 
 def test_a_flood_of_property_changes_leaves_room_for_another_resource():

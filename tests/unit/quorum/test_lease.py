@@ -17,7 +17,7 @@ from clussvc.quorum.membership.failure_quorum import FailureQuorum
 from clussvc.quorum.membership.regroup import declare_down, settled
 from clussvc.quorum.switch import log_switch_blocker
 from tests.unit.groups.samples import BUILT_IN_TYPES
-from tests.unit.membership.heartbeat_peer import HeartbeatPeer
+from tests.unit.quorum.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 ALL = frozenset({N1, N2, N3})

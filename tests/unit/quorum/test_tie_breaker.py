@@ -16,7 +16,7 @@ from clussvc.quorum.tie_breaker import VoteStep, next_step
 from clussvc.quorum.virtual_voter import WitnessDecision, dropped_vote_voter, witness_voter
 from clussvc.state.updates import CloseWitness, DropVote, OpenWitness, SetVoter
 from tests.unit.groups.samples import BUILT_IN_TYPES
-from tests.unit.membership.heartbeat_peer import HeartbeatPeer
+from tests.unit.quorum.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = (NodeId(number) for number in (1, 2, 3))
 BEAT_MS = LAN.heartbeat_interval_ms

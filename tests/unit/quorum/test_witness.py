@@ -23,7 +23,7 @@ from clussvc.quorum.witness import (
     WitnessClient,
 )
 from tests.unit.groups.samples import BUILT_IN_TYPES
-from tests.unit.membership.heartbeat_peer import HeartbeatPeer
+from tests.unit.quorum.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3, N4 = (NodeId(number) for number in (1, 2, 3, 4))
 BEAT_MS = LAN.heartbeat_interval_ms

@@ -17,7 +17,7 @@ from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import RegisterType, SetLevel
 from clussvc.system import codec
-from tests.unit.global_update.world import CREATE_CLUSTER, World
+from tests.unit.state.world import CREATE_CLUSTER, World
 
 BUILT_IN = {info.name: info for info in built_in_declarations()}
 STORE = TypeDeclaration(

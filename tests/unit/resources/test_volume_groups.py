@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.groups.samples import cluster, group, resource
-from tests.unit.resource_manager.hooks.samples import verdicts
+from tests.unit.state.hooks.samples import verdicts
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.quorum.membership.peer_addresses import Endpoint
 from clussvc.service.workers.address_announcer import AddressAnnouncer, handle_announcement
-from tests.unit.global_update.world import three_nodes
+from tests.unit.state.world import three_nodes
 
 N1, N2 = NodeId(1), NodeId(2)
 

@@ -19,7 +19,7 @@ from clussvc.consensus.transport.authority import (
 from clussvc.service.pki import certificates
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.system.tls import NO_CHECK_TIME
-from tests.adapters.comms.tls_contexts import client_context, server_context
+from tests.adapters.consensus.transport.tls_contexts import client_context, server_context
 
 FOUNDED = authority_module.today()
 YEAR = timedelta(days=365)

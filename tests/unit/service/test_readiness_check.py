@@ -13,8 +13,8 @@ from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.readiness_check import ReadinessChecker
 from clussvc.state.updates import AssignGroup, CreateGroup, CreateResource, ReportUnready, SetResourceProperties
-from tests.unit.global_update.apply.test_resource_types import newest
-from tests.unit.global_update.world import APP, DISK, N1, N2, SQL, WEB
+from tests.unit.state.apply.test_resource_types import newest
+from tests.unit.state.world import APP, DISK, N1, N2, SQL, WEB
 
 
 def program(identifier, name, group, line):

@@ -12,8 +12,8 @@ from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.second_copies import PROBES_MAX, CopyDetector
 from clussvc.state.result import with_resources
 from clussvc.state.updates import AssignGroup, CreateResource
-from tests.unit.global_update.apply.test_resource_types import newest
-from tests.unit.global_update.world import N1, N2, SQL
+from tests.unit.state.apply.test_resource_types import newest
+from tests.unit.state.world import N1, N2, SQL
 
 
 class Scene:

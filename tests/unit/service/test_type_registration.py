@@ -10,8 +10,8 @@ import pytest
 from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.service.resource_types.registration import TypeRegistrar
 from clussvc.state.updates import RegisterType, ReportMissingTypes
-from tests.unit.global_update.apply.test_resource_types import MARKER, newest
-from tests.unit.global_update.world import N1
+from tests.unit.state.apply.test_resource_types import MARKER, newest
+from tests.unit.state.world import N1
 
 BUILT_IN = built_in_declarations()
 

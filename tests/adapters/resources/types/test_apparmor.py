@@ -25,7 +25,7 @@ from tests.adapters.resources.types.network import test_dhcp_service as dhcp
 from tests.adapters.resources.types.printing import test_print_spooler as printing
 from tests.adapters.resources.types.script import test_ready_scripts as scripts
 from tests.unit.groups.samples import cluster, group, resource
-from tests.unit.resource_manager.hooks.samples import call_hook
+from tests.unit.state.hooks.samples import call_hook
 from tests.waiting import wait_until
 
 pytestmark = [

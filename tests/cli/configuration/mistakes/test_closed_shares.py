@@ -4,7 +4,7 @@ import pytest
 
 from clussvc.state.updates import SetResourceProperties
 from tests.cli.configuration import test_restore
-from tests.unit.resource_manager.hooks.samples import findings
+from tests.unit.state.hooks.samples import findings
 
 cluster = test_restore.cluster
 REFUSED = 87

@@ -12,7 +12,7 @@ from clussvc.quorum.membership.interface_reports import InterfaceReporter
 from clussvc.state.nodes.connectivity import LinkStatus
 from clussvc.state.updates import ReportInterfaces
 from tests.unit.diagnostics.history.test_outages import history
-from tests.unit.global_update.world import N1, N2, N3, three_nodes
+from tests.unit.state.world import N1, N2, N3, three_nodes
 
 CUT = (106, CUT_OFF, "LAN", with_delay("it reaches no other node there", 6_000))
 BACK = (122, RECONNECTED, "LAN", with_delay("its fault is no longer reported", 1_000))

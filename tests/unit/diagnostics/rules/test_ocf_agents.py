@@ -12,7 +12,7 @@ from clussvc.state.result import with_resources
 from cluster_cli.output.overview import replication_of
 from tests.unit.diagnostics.samples import MEMBER, healthy, report
 from tests.unit.groups.test_promotion import world_of
-from tests.unit.resource_manager.hooks import samples
+from tests.unit.state.hooks import samples
 
 
 def with_agent(config, name, **private):

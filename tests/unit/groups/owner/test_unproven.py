@@ -9,8 +9,8 @@ from clussvc.groups.resources.state_machine import STABLE_AFTER_MS
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from clussvc.state.updates import ResourcesStable, SetResourceProperties
-from tests.unit.global_update.world import APP, SQL, resource, three_nodes
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
+from tests.unit.state.world import APP, SQL, resource, three_nodes
 
 
 def running(*resources) -> Bench:

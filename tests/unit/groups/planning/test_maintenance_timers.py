@@ -5,9 +5,9 @@ import pytest
 from clussvc.groups.planning.maintenance_timers import REFRESH_MS, MaintenanceTimers
 from clussvc.groups.planning.planner import plan
 from clussvc.state.updates import SetMaintenanceMode
-from tests.unit.global_update.world import World
 from tests.unit.groups.planning.test_drain import CLUSTER
 from tests.unit.groups.samples import NOW_MS
+from tests.unit.state.world import World
 
 MINUTE_MS = 60_000
 YEARS_MS = 3 * 365 * 86_400_000

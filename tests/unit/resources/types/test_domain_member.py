@@ -10,7 +10,7 @@ from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.file_server import FileServer
 from clussvc.resources.types.shares.values import domains
 from tests.unit.groups.samples import cluster, group, resource
-from tests.unit.resource_manager.hooks.samples import verdicts
+from tests.unit.state.hooks.samples import verdicts
 
 JOINED = {"Domain": "ad.example.com", "ComputerName": "FS1"}
 MEMBER = Membership(domain="ad.example.com", workgroup="AD", computer="FS1", mapping=domains.settings_of({}).mapping)

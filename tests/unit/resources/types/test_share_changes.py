@@ -7,7 +7,7 @@ import pytest
 from clussvc.admin.checks.type_values import _quoting_hint
 from clussvc.plugin.sdk.catalogue import built_in_type
 from tests.unit.groups.samples import cluster, group, resource
-from tests.unit.resource_manager.hooks.samples import findings, refusals, verdicts
+from tests.unit.state.hooks.samples import findings, refusals, verdicts
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.state.result import with_resources
 from tests.unit.diagnostics.samples import healthy
-from tests.unit.resource_manager.hooks.samples import findings
+from tests.unit.state.hooks.samples import findings
 
 OPLOCKS, LATE, ACLS = "SMB clients cache", "see changes by SMB clients late", "not bound by Windows ACLs"
 NO_ATTRIBUTES, NO_LISTINGS = "/data:attr_expiration_time = 0", "MDCACHE.Dir_Chunk=0"

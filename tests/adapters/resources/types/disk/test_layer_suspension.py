@@ -14,7 +14,7 @@ import pytest
 from clussvc.plugin.types.base import suspension_obstacle_of
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from clussvc.system.storage import reserved_disks
-from tests.adapters.quorum.kernel_target import KernelTarget
+from tests.adapters.consensus.devices.kernel_target import KernelTarget
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
 from tests.adapters.resources.types.disk.test_layers import (

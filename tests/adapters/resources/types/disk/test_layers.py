@@ -22,7 +22,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from clussvc.system.storage import volumes
 from clussvc.system.storage.reserved_disks import reports_reservations
-from tests.adapters.quorum import kernel_target
+from tests.adapters.consensus.devices import kernel_target
 from tests.adapters.resources.conftest import COMMAND, Driver, wait_until
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
 from tests.loop_devices import ATTACH_LOOP

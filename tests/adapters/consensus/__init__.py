@@ -1,0 +1,1 @@
+"""The replicated log with its real files, devices and connections."""

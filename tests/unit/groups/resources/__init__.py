@@ -1,0 +1,1 @@
+"""Resource states, restarts and monitor sessions."""

@@ -1,0 +1,1 @@
+"""What resource types build on."""
