@@ -39,7 +39,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.settings import LAN
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.service.runtime import EVENTS_PER_TURN_MAX
 from clussvc.state.apply.entry import apply
 from clussvc.state.updates import Batch, CreateCluster, CreateGroup, OnlineGroup, Update

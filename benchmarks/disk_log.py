@@ -21,11 +21,12 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.admin.access import Outcome, OutcomeKind, QuorumDevice
 from clussvc.consensus.devices.factory import open_device
 from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.ids import NodeId
+from clussvc.model.ports.devices import QuorumDevice
+from clussvc.model.ports.proposals import Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.quorum.disk.layout import SECTOR_BYTES

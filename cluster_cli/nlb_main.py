@@ -12,12 +12,13 @@ import sys
 import click
 
 from clussvc.model.reports import Report
-from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.screen import printable
 from clussvc.plugin.commands.session import FAILURES, Session, report_of
 from cluster_cli import streams
 from cluster_cli.cluster_exe.execution import BAD_SYNTAX, exit_code
 from cluster_cli.cluster_exe.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import parse, usage
+from cluster_cli.output import render
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 
@@ -54,7 +55,7 @@ def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None
 
         screen = commands.run(invocation, session)
         print(
-            render.as_json(screen.data) if json else render.printable("\n".join(filter(None, [BANNER, screen.text]))),
+            render.as_json(screen.data) if json else printable("\n".join(filter(None, [BANNER, screen.text]))),
             flush=True,
         )
         return exit_code(screen.status)

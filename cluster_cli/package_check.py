@@ -8,8 +8,8 @@ import sys
 from clussvc.admin.packages import discovery
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands import templates
-from clussvc.plugin.commands.declaration import commands_of
 from clussvc.plugin.commands.session import CommandFailed
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs.aliases import is_reserved
 
 

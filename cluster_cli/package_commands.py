@@ -7,10 +7,10 @@ from typing import Any
 
 from clussvc import api
 from clussvc.admin.packages.discovery import broken, manifest_of
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.packages.scope import jobs_of, require_own
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
-from clussvc.resources.manifests import Manifest
 
 _HANDLED_ELSEWHERE = ("clussvc", "cluster_cli", "click")
 """The packages whose exceptions are refusals or control flow, which the front ends handle."""

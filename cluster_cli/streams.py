@@ -8,7 +8,7 @@ import io
 import sys
 from collections.abc import Iterator
 
-from clussvc.plugin.commands.output.render import printable
+from clussvc.plugin.commands.output.screen import printable
 
 
 def prepare() -> None:
@@ -53,3 +53,14 @@ def print_error(text: str) -> None:
     if sys.stdout is not None:
         sys.stdout.flush()
     print(printable(text), file=sys.stderr, flush=True)
+
+
+def at_terminal() -> bool:
+    """Return whether a person can be asked."""
+    return all(each is not None and each.isatty() for each in (sys.stdin, sys.stdout))
+
+
+def ask(question: str) -> bool:
+    """Ask a question at the terminal. Anything but yes means no."""
+    print(f"{question} [y/N] ", end="", flush=True)
+    return sys.stdin.readline().strip().casefold() in ("y", "yes")

@@ -108,7 +108,7 @@ def _load():
         with contextlib.suppress(ModuleNotFoundError):
             __import__(name)
     with contextlib.suppress(ModuleNotFoundError):  # Release 0.1.0 has no catalogue.
-        from clussvc.plugin.sdk.catalogue import built_in_declarations
+        from clussvc.resources.catalogue import built_in_declarations
 
         built_in_declarations()
     __import__("sqlalchemy.dialects.sqlite")

@@ -7,7 +7,7 @@ import functools
 
 import pytest
 
-from clussvc.plugin.sdk.catalogue import BUILT_IN
+from clussvc.resources.catalogue import BUILT_IN
 from tests import syntax_trees
 from tests.test_layers import MODULES, is_within
 

@@ -17,7 +17,7 @@ from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.entry import apply
 from clussvc.state.updates import NodeDown, Proposal
 

@@ -13,7 +13,7 @@ from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import POLL, REQUEST
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.user_input.known_settings import SETTINGS
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.object_values import ALTERNATIVES, FILES, POSSIBLE_OWNERS
 
 

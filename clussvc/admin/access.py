@@ -6,10 +6,8 @@ An adapter talks to one external system and makes no decisions. Each port has a 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
-from enum import Enum
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Protocol
 
 from clussvc.model.config import Node
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
@@ -23,162 +21,15 @@ if TYPE_CHECKING:  # Small helper processes import ports too, and should not hav
     from clussvc.model.config import Config, FenceDevice
     from clussvc.model.ids import NodeId, RequestId, ResourceId
     from clussvc.model.monitor_messages import PropertyValue
+    from clussvc.model.ports.fence_agents import AgentMetadata
     from clussvc.model.quorum import Quorum
     from clussvc.model.reports import Report
     from clussvc.model.resources.connection_counts import ConnectionCounts
     from clussvc.model.resources.resource_type import TypeDeclaration
     from clussvc.model.security.redaction import Redactor
     from clussvc.model.view import LiveView
-    from clussvc.monitor.fencing.agents import AgentMetadata
     from clussvc.quorum.membership.timing_advice import TimingMeasured
     from clussvc.state.updates import Update
-
-
-class Clock(Protocol):
-    """Time source. The service reads it and passes the values to the core as arguments."""
-
-    def now_ms(self) -> int:
-        """Return milliseconds since boot (the steady clock), comparable only on the same machine and boot."""
-
-    def wall_ms(self) -> int:
-        """Return milliseconds since 1970, for display and failure histories. Safety never depends on it."""
-
-
-class ConfigStore(Protocol):
-    """Local store of the committed configuration and the event history. The replicated log is the source of truth."""
-
-    def load(self) -> tuple[int, Config] | None:
-        """Return the log index and the newest stored configuration, or None if the store is empty.
-
-        Raises ClusterError(``database-damaged``), which names the file and the remedy.
-        """
-
-    def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
-        """Store a configuration and the events up to its index in one transaction. Older indexes are ignored."""
-
-    def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Return up to ``limit`` (1..1000) events with a cursor greater than ``after``, oldest first."""
-
-    def last_cursor(self) -> int:
-        """Return the cursor of the newest event, or 0 if there is none."""
-
-    def close(self) -> None:
-        """Close the database file."""
-
-
-class OutcomeKind(Enum):
-    """Result of a proposal to the replicated log."""
-
-    COMMITTED = "committed"
-    REFUSED = "refused"
-    """Not applied, and it never will be."""
-    UNKNOWN = "unknown"
-    """It may have been applied, or may still be. Proposing the same request again is safe and reveals the outcome."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Outcome:
-    """Outcome of a proposal. ``detail`` is a human-readable reason."""
-
-    kind: OutcomeKind
-    result: bytes | None = None
-    detail: str = ""
-
-
-Done = Callable[[Outcome], None]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Registrants:
-    """The registered keys and the reservation of a device with persistent reservations."""
-
-    keys: tuple[int, ...]
-    holder: int
-    """The key that holds a reservation of any type; 0 if there is none."""
-    generation: int
-    """Counter that increases with every change of the registrations."""
-
-    @property
-    def all(self) -> frozenset[int]:
-        """All registered keys and the holder's key."""
-        return frozenset(self.keys) | ({self.holder} if self.holder else frozenset())
-
-
-@runtime_checkable
-class HasPaths(Protocol):
-    """Additional method of a quorum device that is reached through several paths."""
-
-    def path_problem(self) -> str:
-        """Return which paths are lost, and the remedy after a semicolon; empty if none is. It does not block."""
-
-
-class QuorumDevice(Protocol):
-    """A shared disk as the quorum disk log uses it: sectors of 4096 bytes and, optionally, persistent reservations.
-
-    Every call blocks until the device responds. Only one thread may use a device. Failures raise ClusterError with one
-    of these codes:
-
-    * ``device-lost``: no response, or an I/O error; retryable.
-    * ``reservation-conflict``: the device rejects this node.
-    * ``device-unsuitable``: the device can never be used this way.
-    """
-
-    @property
-    def sectors(self) -> int:
-        """The size in sectors of 4096 bytes."""
-
-    @property
-    def reservations(self) -> bool:
-        """Whether the device enforces SCSI-3 persistent reservations. If not, the reservation methods are
-        never called.
-        """
-
-    def read(self, sector: int, count: int) -> bytes:
-        """Read ``count`` sectors from ``sector`` on, bypassing this machine's cache."""
-
-    def write(self, sector: int, data: bytes) -> None:
-        """Write whole sectors durably.
-
-        After an error, any subset of the sectors may have been written, or may still be written later.
-        """
-
-    def register(self, key: int) -> None:
-        """Register this node with ``key`` (1..2**64-1), replacing its previous key."""
-
-    def reserve(self, key: int) -> None:
-        """Take the *Write Exclusive, Registrants Only* reservation, unless this key already holds it.
-
-        Raises ``reservation-conflict`` if another key holds it.
-        """
-
-    def preempt(self, key: int, victim: int) -> None:
-        """Remove the key ``victim`` and take over its reservation, if any. The device rejects the victim's later
-        writes.
-
-        Raises ``reservation-conflict`` if either key is not registered.
-        """
-
-    def release(self, key: int) -> None:
-        """Release the reservation but stay registered. Does nothing if another key holds it."""
-
-    def clear(self, key: int) -> None:
-        """Remove all keys and any reservation. Raises ``reservation-conflict`` if ``key`` is not registered."""
-
-    def unregister(self, key: int) -> None:
-        """Remove this node's registration."""
-
-    def resume(self, key: int) -> None:
-        """Recover this node's registration after reopening; some devices treat a new session as a new initiator.
-
-        Raises ``reservation-conflict``, and changes nothing, if the key is no longer registered because another node
-        has taken over.
-        """
-
-    def registrants(self) -> Registrants | None:
-        """Return the registered keys, or None if the device does not report them or has no reservations."""
-
-    def close(self) -> None:
-        """Close the device. The registration and the reservation remain."""
 
 
 class ClusterAccess(Protocol):

@@ -22,7 +22,7 @@ from clussvc.system.syscalls import monotonic_ms
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import FenceDeviceRow
-    from clussvc.monitor.fencing.agents import AgentMetadata
+    from clussvc.model.ports.fence_agents import AgentMetadata
 
 MANUAL_TIMEOUT_MS: Final = 40_000
 """Timeout per device while a client waits for the answer. The client gives up after 60 s."""

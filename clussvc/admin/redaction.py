@@ -20,7 +20,7 @@ from clussvc.model.settings import FILE_LIST_BYTES_MAX
 from clussvc.state.secret_values import with_placeholder_secrets
 
 if TYPE_CHECKING:
-    from clussvc.monitor.fencing.agents import AgentMetadata
+    from clussvc.model.ports.fence_agents import AgentMetadata
 from clussvc.state.hooks.calls import Answer, HookCall
 from clussvc.state.resources.known_types import type_of
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.disk.device_worker import check_identity
 from clussvc.consensus.raft.persistence.stored_log import read_stored_log
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.ports.devices import QuorumDevice
 from clussvc.model.quorum import Quorum
 from clussvc.quorum.disk.encryption import DiskCipher
 from clussvc.quorum.disk.inspection import DiskContents, inspect_disk

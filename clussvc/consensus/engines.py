@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from clussvc.admin.access import Done, Outcome, OutcomeKind
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.consensus.raft.thread import RaftThread
 from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.actions import AddLogMember, RemoveLogMember
+from clussvc.model.ports.proposals import Done, Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.quorum.virtual_voter import WitnessDecision

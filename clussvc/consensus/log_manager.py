@@ -16,7 +16,6 @@ from typing import Final
 
 import structlog
 
-from clussvc.admin.access import Done, Outcome, OutcomeKind
 from clussvc.consensus.engines import LogEngine
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
 from clussvc.consensus.transport.wire import FrameKind
@@ -33,6 +32,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.model.ports.proposals import Done, Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.quorum.change_notice import (

@@ -6,8 +6,9 @@ The node property ``Site`` assigns a node to a failure domain (fault domain), su
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from clussvc.api.results.explanations import Resilience
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
 from clussvc.groups.planning.placement import rejection
@@ -21,7 +22,6 @@ from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
-from clussvc.quorum.recovery.outage import ExpectedOutage
 from clussvc.state.constraints.availability import may_be_running
 from clussvc.state.constraints.capacity import needs_permission
 from clussvc.state.constraints.dependencies import is_wanted
@@ -50,18 +50,6 @@ _REMEDIES = {
     _MANUAL_FAILOVER: "Keep that command at hand, or set SiteFailover=automatic.",
 }
 """By the code of a problem, or else by the kind of the lost object."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Resilience:
-    """Whether the failure is tolerated, and if not, one sentence for each affected node and group."""
-
-    safe: bool
-    because: tuple[str, ...] = ()
-    unchecked: tuple[str, ...] = ()
-    """One sentence for each node that did not answer the readiness check, so that its last report was used."""
-    outages: tuple[ExpectedOutage, ...] = ()
-    """In a simulation of any node's failure, the expected outage of each group."""
 
 
 def node_failure_problems(

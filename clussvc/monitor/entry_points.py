@@ -37,7 +37,6 @@ from clussvc.monitor.resource_slot import (
 )
 from clussvc.monitor.volumes.data_volume import data_volume
 from clussvc.monitor.volumes.required_mounts import await_required_mounts, check_required_mounts
-from clussvc.plugin.sdk.catalogue import is_built_in_name
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.property_bag import plain_text
 from clussvc.plugin.sdk.signatures import OPTIONAL_METHODS, has_parameters
@@ -50,6 +49,7 @@ from clussvc.plugin.types.base import (
     declares_suspension,
     is_built_in,
 )
+from clussvc.resources.catalogue import is_built_in_name
 from clussvc.system.syscalls import monotonic_ms
 
 TERMINATE_TIMEOUT_MS: Final = 5_000

@@ -5,38 +5,9 @@ An installed package has the same fields in its ``manifest.toml``; see :mod:`clu
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
 
-
-class Manifest(NamedTuple):
-    """What a package adds to its resource types. Its parts have fixed names; see docs/plugins/commands.md."""
-
-    word: str
-    """The first word of its commands, and the prefix of its HTTP routes."""
-    package: str
-    help: str
-    types: tuple[str, ...]
-    """The resource types to which its jobs, commands and console cards apply."""
-    object: str = ""
-    """The name of its API object; empty if it has no requests."""
-    directory: str = ""
-    """The location of an installed package; empty for a built-in one."""
-    problem: str = ""
-    """Why an installed package cannot be used."""
-    reports_database: bool = False
-    """Whether its module ``report`` fills the key ``database`` of a group's status. Only a built-in package can."""
-    read_only_jobs: tuple[str, ...] | None = None
-    """The jobs that change nothing; see :func:`clussvc.api.engine.jobs.only_reads`."""
-
-    @property
-    def is_built_in(self) -> bool:
-        """Whether the package is part of this release."""
-        return self in BUILT_IN
-
-    def has_type(self, name: str) -> bool:
-        """Return whether the package lists this resource type."""
-        return name.casefold() in map(str.casefold, self.types)
-
+from clussvc.admin.packages.manifest import Manifest
 
 BUILT_IN: Final = (
     Manifest(

@@ -20,6 +20,7 @@ from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.ports.fence_agents import AgentMetadata
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
@@ -29,7 +30,7 @@ from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.view import LiveView
 from clussvc.monitor.client.supervisor import MonitorSupervisor
-from clussvc.monitor.fencing.agents import AgentMetadata, read_metadata
+from clussvc.monitor.fencing.agents import read_metadata
 from clussvc.monitor.fencing.catalogue import installed_agents
 from clussvc.plugin.metrics import local_metrics
 from clussvc.quorum.membership.timing_advice import TimingMeasured

@@ -16,7 +16,6 @@ from typing import Any
 
 import structlog
 
-from clussvc.admin.access import Outcome, OutcomeKind
 from clussvc.admin.metrics.switch import MetricsSwitch
 from clussvc.admin.server import AdminServer, TlsSettings
 from clussvc.consensus.database.store import SqliteConfigStore
@@ -80,6 +79,7 @@ from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
 from clussvc.model.patching.runs import PATCH_TOPIC
+from clussvc.model.ports.proposals import Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Author, HistoryEntry
 from clussvc.model.settings import Timing
@@ -111,7 +111,7 @@ from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_files import load_tls_contexts, read_authority, read_key
 from clussvc.service.pki.key_rotation import KeyManager
 from clussvc.service.queries.clocks import NodeClocks
-from clussvc.service.queries.node_query import NodeQueries, machine_up_ms
+from clussvc.service.queries.node_query import NodeQueries
 from clussvc.service.queries.probes import second_copy_watch
 from clussvc.service.queries.quorum import QuorumQueries
 from clussvc.service.resource_types.inspector import TypeInspector
@@ -151,6 +151,7 @@ from clussvc.system import codec
 from clussvc.system.masking import redact_with
 from clussvc.system.native import Heartbeats
 from clussvc.system.process.priority import REALTIME_BELOW_MS, change_priority, raise_priority
+from clussvc.system.process.procfs import machine_up_ms
 from clussvc.system.service_log.log import record_to_log
 
 MONITOR_STOP_MS = 5_000

@@ -17,9 +17,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from clussvc.admin.access import Clock, ClusterAccess
+from clussvc.admin.access import ClusterAccess
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.clock import Clock
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
 from clussvc.monitor.fencing.self_fence import parse_methods

@@ -18,7 +18,6 @@ from typing import Any
 
 import structlog
 
-from clussvc.admin.access import ConfigStore
 from clussvc.admin.admission import LARGE_WORK
 from clussvc.consensus.database.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
@@ -39,6 +38,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.outages.retention import Retained
+from clussvc.model.ports.storage import ConfigStore
 from clussvc.model.records import (
     EVERYTHING,
     NOBODY,

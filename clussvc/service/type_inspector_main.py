@@ -31,7 +31,6 @@ from clussvc.plugin.sdk.catalogue import (
     package_type,
 )
 from clussvc.plugin.sdk.errors import describe_error
-from clussvc.plugin.sdk.probing import run_probes
 from clussvc.plugin.sdk.validation import (
     CLAIMS_TIMEOUT_MS,
     Readiness,
@@ -46,6 +45,7 @@ from clussvc.plugin.sdk.validation import (
 from clussvc.plugin.types.base import is_built_in
 from clussvc.plugin.types.config_check import ConfigCheck, has_checker, run_check
 from clussvc.plugin.types.needs import examining
+from clussvc.service.resource_types.probing import run_probes
 from clussvc.system import masking
 from clussvc.system.process.priority import reset_priority
 

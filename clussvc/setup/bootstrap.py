@@ -48,7 +48,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.settings import find_profile
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.setup.extensions import call_extensions
 from clussvc.setup.node_config import NodeConfig, read_node_config, refuse_half_cleaned, write_node_config
 from clussvc.setup.quorum_choice import QuorumRequest, choose

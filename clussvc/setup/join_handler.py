@@ -8,13 +8,14 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from clussvc import __version__
-from clussvc.admin.access import Clock, ClusterAccess
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.network.addresses import node_refusal
 from clussvc.consensus.transport.join_token import secret_sha256
 from clussvc.consensus.transport.key_ring import HISTORY_FILES, KeyRing
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NODE_ID_MAX
+from clussvc.model.ports.clock import Clock
 from clussvc.model.reports import Report
 from clussvc.setup.bootstrap import quorum_to_json
 from clussvc.state.updates import AddJoinToken, AdmitNode

@@ -22,7 +22,8 @@ from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mo
 from clussvc.monitor.fencing.armed_record import disarm_recorded, read_armed
 from clussvc.monitor.fencing.self_fence import fence_self, parse_methods
 from clussvc.plugin.monitor_link.connection import MonitorClient
-from clussvc.plugin.sdk.catalogue import WITH_START_GUARDS, TypeCatalogue, package_points
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, package_points
+from clussvc.resources.catalogue import WITH_START_GUARDS
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig
 from clussvc.system.timed_queue import TimedQueue

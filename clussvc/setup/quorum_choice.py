@@ -13,7 +13,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.devices.discovery import DeviceFacts, candidates, examine
 from clussvc.consensus.devices.factory import device_opener, names_quorum_type, open_device
 from clussvc.consensus.devices.shared_file import create_file
@@ -21,6 +20,7 @@ from clussvc.consensus.disk.erasure import HANDOVER_MS
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.ports.devices import QuorumDevice
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.layout import (

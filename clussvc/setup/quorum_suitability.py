@@ -12,11 +12,11 @@ import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from clussvc.admin.access import QuorumDevice, Registrants
 from clussvc.consensus.devices.discovery import DeviceFacts
 from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.ports.devices import QuorumDevice, Registrants
 from clussvc.quorum.disk.layout import (
     FIRST_AREA_SECTOR,
     FIRST_SLOT_SECTOR,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError, amount_of
 from cluster_cli import commands
 from cluster_cli.cluster_exe import properties

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter, commands_of
+from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF, YES
 from cluster_cli.cluster_exe.spec import (
@@ -24,6 +24,7 @@ from cluster_cli.cluster_exe.spec import (
     modifier,
 )
 from cluster_cli.commands import find_subject
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.commands.common import converted
 
 

@@ -18,7 +18,7 @@ from clussvc.model import messages
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.session import ACCEPTED_BY_WINDOWS, FAILURES, CommandFailed, Session, report_of, wait_limit
 from cluster_cli import commands, streams
 from cluster_cli.cluster_exe import derived
@@ -28,6 +28,7 @@ from cluster_cli.cluster_exe.spec import Invocation, declared_command
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
 from cluster_cli.commands.services import running
+from cluster_cli.output import render
 
 BAD_SYNTAX = Win32.INVALID_PARAMETER
 
@@ -67,7 +68,7 @@ def execute(
     ``on_failure`` may report a failure in its own way, and then returns the exit code.
     """
 
-    def show(found: render.Screen | Report) -> int:
+    def show(found: screen.Screen | Report) -> int:
         code = on_failure(found) if on_failure and isinstance(found, Report) else None
         if code is not None:
             return code
@@ -124,13 +125,13 @@ def _clusters(invocation: Invocation) -> Sequence[str | None]:
     return list(dict.fromkeys(names)) or [invocation.cluster]
 
 
-def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report:
+def _outcome(invocation: Invocation, session: Session) -> screen.Screen | Report:
     session.reason = invocation.argument("reason") or ""
     session.whatif = invocation.has("whatif")
     try:
         left = without_windows_options(invocation, session.note)
         left = left and without_windows_values(left, session.note, session.call)
-        return run_command(left, session) if left else render.Screen(text="", data={"changed": False})
+        return run_command(left, session) if left else screen.Screen(text="", data={"changed": False})
     except FAILURES as error:
         report = report_of(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
@@ -149,7 +150,7 @@ def with_outcome_advice(report: Report, request: str) -> Report:
     return replace(report, message=messages.Message(template, problem=report.message, command=command, request=request))
 
 
-def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
+def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> screen.Screen | Report:
     """Run the command on each cluster in turn, even after a failure. The status is that of the first failure."""
     if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
         return Report(code="bad-syntax", status=BAD_SYNTAX, message="Run this command on one cluster at a time.")
@@ -161,10 +162,10 @@ def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> rend
         if not session.json:
             _show(found, None)
         data[session.target], status = outcome_data(found), status or found.status
-    return render.Screen(text="", data=data, status=status)
+    return screen.Screen(text="", data=data, status=status)
 
 
-def run_command(invocation: Invocation, session: Session) -> render.Screen:
+def run_command(invocation: Invocation, session: Session) -> screen.Screen:
     """Run a parsed command, or with /whatif show what it would do."""
     action = invocation.declared
     if session.whatif and action.command and not action.read_only and not _has_dry_run(action.command):
@@ -229,18 +230,18 @@ def _general_usage() -> str:
     return usage(None) + "\n\n" + usage(OBJECT_KEYWORDS["cluster"])
 
 
-def _show(found: render.Screen | Report, formatter: Callable[[object], str] | None) -> int:
+def _show(found: screen.Screen | Report, formatter: Callable[[object], str] | None) -> int:
     if formatter:
         print(formatter(outcome_data(found)), flush=True)
     elif isinstance(found, Report):
         streams.print_error(render.failure(found.status, messages.render(found, messages.Syntax.CLUSTER_EXE)))
     elif found.text or found.failure:  # A successful change may print nothing.
         failure = found.failure and render.failure(found.status, found.failure)
-        print(render.printable("\n\n".join(filter(None, (found.text, failure)))), flush=True)
+        print(screen.printable("\n\n".join(filter(None, (found.text, failure)))), flush=True)
     return exit_code(found.status)
 
 
-def outcome_data(found: render.Screen | Report) -> object:
+def outcome_data(found: screen.Screen | Report) -> object:
     """Return what ``--output json`` prints for a result or a failure."""
     if not isinstance(found, Report):
         return found.data

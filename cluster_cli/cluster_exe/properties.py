@@ -8,11 +8,12 @@ from clussvc import api
 from clussvc.api.support.owners import Owner
 from clussvc.plugin.commands import secret_values
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.spec import Invocation, Option
+from cluster_cli.output import render
 
 
 def values_of(line: Invocation) -> secret_values.Values:
@@ -42,7 +43,7 @@ def run(session: Session, line: Invocation) -> Screen:
     name = session.call(api.cluster.version())["cluster"] if line.object == "cluster" else line.subject
     if line.object == "resourcetype" and name and not private:
         name = rows[0]["object"]
-    noun, subject = "private properties" if private else "properties", f"all {render.KIND_NAMES[line.object]}s"
+    noun, subject = "private properties" if private else "properties", f"all {screen.KIND_NAMES[line.object]}s"
     if line.object == "netinterface":
         noun, subject = "properties", commands.network.describe_selection(node, line.argument("network"))
     title = f"Listing {noun} for '{name}':" if name else f"Listing {noun} for {subject}:"

@@ -10,11 +10,12 @@ from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from clussvc.api.support.arguments import Assigned
-from clussvc.plugin.commands.declaration import Command, commands_of
+from clussvc.plugin.commands.declaration import Command
 from clussvc.plugin.commands.kinds import Word
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
+from cluster_cli.commands.catalogue import commands_of
 
 
 @unique

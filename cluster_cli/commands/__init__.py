@@ -8,7 +8,8 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from clussvc.resources.manifests import BUILT_IN, Manifest
+from clussvc.admin.packages.manifest import Manifest
+from clussvc.resources.manifests import BUILT_IN
 
 
 class Subject(NamedTuple):

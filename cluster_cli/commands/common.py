@@ -12,7 +12,6 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.engine.cluster import Outcome
-from clussvc.api.requests import R
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
 from clussvc.model.aliases import display_name
@@ -21,17 +20,17 @@ from clussvc.model.user_input.phrases import abbreviated
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.declaration import IGNORED, argument, flag, option, query, together
 from clussvc.plugin.commands.kinds import NODE, TEXT, TIME, Number, Word
-from clussvc.plugin.commands.output import tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.outcomes import done, with_outcome
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import (
-    STATUS_PENDING,
-    STATUS_RESOURCE_FAILED,
     CommandFailed,
     Session,
     UsageError,
     WaitState,
 )
 from cluster_cli import commands
+from cluster_cli.output import tables
 
 MEMBERSHIP_S = 30.0
 SETTLE_S: Final = 12.0
@@ -197,31 +196,6 @@ def poll_for_outcome(
     return session.cluster.wait(lambda: Outcome(*poll()), limit_s)
 
 
-def with_outcome(progress: WaitState, reason: str, screen: Screen) -> Screen:
-    """Add the status and an explanation to the screen if the operation is not done."""
-    if progress is WaitState.DONE:
-        return screen
-    if progress is WaitState.FAILED:
-        status, message = STATUS_RESOURCE_FAILED, reason
-    else:
-        status, message = STATUS_PENDING, f"{reason} The operation continues; this command has stopped waiting."
-    return replace(screen, status=status, failure=message)
-
-
-def single(lines: Sequence[R]) -> R:
-    """Return the only row of an answer about one named object."""
-    if len(lines) != 1:
-        raise CommandFailed(
-            Win32.INVALID_FUNCTION, "The cluster service did not return exactly one object.", "bad-answer"
-        )
-    return lines[0]
-
-
 def deleted(session: Session, what: str) -> Screen:
     """Confirm a deletion, which cluster.exe does not."""
-    return done(tables.text(f"Deleted {what}.") if session.linux else "", {"done": ""})
-
-
-def done(text: str, data: object = None) -> Screen:
-    """Return a screen that only confirms what was done."""
-    return Screen(text=text, data=data if data is not None else {"done": text})
+    return done(layout.text(f"Deleted {what}.") if session.linux else "", {"done": ""})

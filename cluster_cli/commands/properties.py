@@ -17,11 +17,11 @@ from clussvc.model.user_input.programs import split_entry
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
-from clussvc.plugin.commands.kinds import PROPERTY, SETTING, LocalFile, Word
+from clussvc.plugin.commands.kinds import PROPERTY, SETTING, Word
 from clussvc.plugin.commands.lists import joined
-from clussvc.plugin.commands.output import tables, terminal
-from clussvc.plugin.commands.output.render import Screen
-from clussvc.plugin.commands.secret_values import Values
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
+from clussvc.plugin.commands.secret_values import SECRET_FILE, Values
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli import commands
 
@@ -30,13 +30,6 @@ _WITH_UNIT: Final = r"(?i)\s*-?[0-9][0-9.]* ?[a-z]"
 SETTINGS: Final = argument("settings", SETTING, required=False, many=True)
 PARAMETERS: Final = option(
     "--parameter", SETTING, "Set a private property that has the name of a common one.", "parameters", many=True
-)
-SECRET_FILE: Final = option(
-    "--secret-file",
-    LocalFile("name=file"),
-    "Read a secret value from a file, or from standard input for -. Can be repeated.",
-    "secret_files",
-    many=True,
 )
 SECRETS: Final = together(
     SECRET_FILE, option("--secret", PROPERTY, "Mark a private property as secret. Can be repeated.", many=True)
@@ -134,13 +127,13 @@ class Properties:
         if names:
             rows = [self._row_named(rows, name) for name in names]
         if len(names) == 1:
-            return Screen(text=terminal.cell(rows[0]["text"]), data=rows)
+            return Screen(text=layout.cell(rows[0]["text"]), data=rows)
         shown = [
             (row["name"], "private" if row["private"] else "read-only" if row["read_only"] else "common", row["text"])
             for row in rows
         ]
         return Screen(
-            text="\n".join(terminal.table(("PROPERTY", "KIND", "VALUE"), shown, self._session.paint)), data=rows
+            text="\n".join(layout.table(("PROPERTY", "KIND", "VALUE"), shown, self._session.paint)), data=rows
         )
 
     def _row_named(self, rows: Sequence[dict[str, Any]], name: str) -> dict[str, Any]:
@@ -171,7 +164,7 @@ class Properties:
     def _store(self, values: Values, *reset: Sequence[str]) -> Screen:
         before = self._rows_by_name()
         screen = store(self._session, self._owner, values, *reset)
-        return replace(screen, text=terminal.cell(self._confirmation(screen.data["changed"], before)))
+        return replace(screen, text=layout.cell(self._confirmation(screen.data["changed"], before)))
 
     def _confirmation(self, names: Sequence[str], before: Mapping[str, Mapping[str, Any]]) -> str:
         """Report the values that these properties have now, as the service shows them."""
@@ -337,7 +330,7 @@ def _text(value: object, quantity: units.Quantity | None) -> str:
     if isinstance(value, list):
         return joined(map(str, value))
     if quantity is None and not isinstance(value, int):
-        return tables.text(value)
+        return layout.text(value)
     return (quantity or units.PLAIN).shown(value)
 
 

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output import screen
 from cluster_cli.completion import cluster_exe, linux_style
 from cluster_cli.completion.names import FileNames, Names
 from cluster_cli.verbs import program
@@ -24,7 +24,7 @@ WANTS_FILES: Final = 10
 def print_candidates(args: Sequence[str], socket_path: str | None) -> int:
     """Print the completions of the last word, and return the exit code."""
     try:
-        sys.stdout.writelines(f"{render.printable(each)}\n" for each in candidates(args, socket_path))
+        sys.stdout.writelines(f"{screen.printable(each)}\n" for each in candidates(args, socket_path))
     except FileNames:
         return WANTS_FILES
     return 0

@@ -6,10 +6,11 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from clussvc.admin.packages import discovery
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.plugin.commands.actions import DECLARED, Action
-from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter, commands_of
+from clussvc.plugin.commands.declaration import IGNORED, Command, Parameter
 from clussvc.plugin.commands.kinds import LocalFile
-from clussvc.resources.manifests import Manifest
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.console.calls import key_of
 from cluster_cli.console.fields import Control, Field
 

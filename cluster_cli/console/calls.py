@@ -15,12 +15,14 @@ from typing import Any, Final
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret, masked_text
 from clussvc.model.user_input.programs import split_entry
-from clussvc.plugin.commands.declaration import Parameter, commands_of
+from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands.declaration import Parameter
 from clussvc.plugin.commands.kinds import SETTING, LocalFile
 from clussvc.plugin.commands.lists import joined, split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import UsageError
 from cluster_cli.commands import common, properties
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
@@ -98,7 +100,7 @@ class Call:
         is_ambiguous = False
         for parameter, text, value in self._typed:
             if isinstance(value, Assigned) and _is_secret(value, hidden) and self._can_read_from_file(value):
-                secret_files += _option(properties.SECRET_FILE.flags[0], f"{value.name}=FILE")
+                secret_files += _option(secret_values.SECRET_FILE.flags[0], f"{value.name}=FILE")
                 continue
             word = _masked(text, value, hidden)
             if isinstance(value, Assigned) and value.format == LIST_FORMAT and split_list(value.text) != value.parts:
@@ -120,7 +122,7 @@ class Call:
     def _can_read_from_file(self, setting: Assigned) -> bool:
         """Return whether --secret-file can give a setting. It gives only private properties, and no empty value."""
         is_common = setting.name.casefold() == SECRET_PROPERTIES.casefold()  # Its name looks like that of a secret.
-        return properties.SECRET_FILE in self.command.parameters and bool(setting.text) and not is_common
+        return secret_values.SECRET_FILE in self.command.parameters and bool(setting.text) and not is_common
 
     def _is_plain_setting(self, parameter: Parameter, value: Any) -> bool:
         """Return whether a private property can do without --parameter, because no common one has its name."""

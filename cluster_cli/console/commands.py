@@ -13,8 +13,7 @@ from clussvc.model.messages import Message
 from clussvc.model.security.risks import Risk
 from clussvc.model.security.secrets import MASK
 from clussvc.plugin.commands import preview
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import CHANGES_AT_ONCE, FAILURES, UsageError, WhatIfStop, report_of
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.services import running
@@ -58,7 +57,7 @@ def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
 
 def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Call] = ()) -> dict[str, Any]:
     """Return the outcome of a command in the form that the confirmation dialog shows."""
-    text, failed = render.printable(screen.text), screen.status not in (0, configuration.NOTHING_CHANGED)
+    text, failed = printable(screen.text), screen.status not in (0, configuration.NOTHING_CHANGED)
     data = screen.data
     if session.whatif and _has(screen, "values"):
         values = previews.by_item(data["values"], session.based_on, [name for call in calls for name in call.assigned])
@@ -70,7 +69,7 @@ def reply(session: PageSession, screen: Screen, command: str, calls: Sequence[Ca
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
         "risks": [risk.to_plain() for risk in _risks(session, screen)],
         "status": screen.status,
-        "problem": render.printable(screen.failure) or text if failed else "",
+        "problem": printable(screen.failure) or text if failed else "",
     }
 
 

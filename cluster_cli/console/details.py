@@ -10,12 +10,12 @@ from typing import Any
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.packages import discovery, guard
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands import cards
 from clussvc.plugin.commands.cards import Card, Cell
 from clussvc.plugin.commands.session import CommandFailed
 from clussvc.plugin.replica_admin import requests as replica_requests
-from clussvc.resources.manifests import Manifest
 from cluster_cli.console.action_forms import forms_of
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import PageSession

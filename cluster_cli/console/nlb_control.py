@@ -9,10 +9,9 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc import api
-from clussvc.plugin.commands import preview
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands import outcomes, preview
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import WhatIfStop
-from cluster_cli.commands import common
 from cluster_cli.console import commands
 from cluster_cli.console.session import PageSession
 from cluster_cli.nlb.commands import control_hosts, describe_control
@@ -22,7 +21,7 @@ def run(session: PageSession, command: str, farm: str, host: str, request: Mappi
     """Run or preview a control command, such as ``drainstop``, for all port rules."""
     session.reason, session.whatif = str(request.get("reason", "")), bool(request.get("whatif") or request.get("echo"))
     session.accepted = set(map(str, request.get("accept", ())))
-    cluster = common.single(session.call(api.nlb.clusters(farm)))
+    cluster = outcomes.single(session.call(api.nlb.clusters(farm)))
     with contextlib.suppress(WhatIfStop):
         screen = describe_control(command, [(cluster, control_hosts(session, cluster["name"], command, host))])
     if session.collected:

@@ -22,13 +22,14 @@ import msgspec
 
 from clussvc import api
 from clussvc.admin.packages import discovery, guard
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.requests import DECLARED, WORDS, Change, ChangeType, Declaration, QueryType, Start, StartType
 from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message, encodable
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS, split_entry
 from clussvc.model.user_input.units import FLAGS
-from clussvc.resources.manifests import BUILT_IN, Manifest
+from clussvc.resources.manifests import BUILT_IN
 from cluster_cli.http_api.errors import bad_argument
 
 BASE: Final = "/api/v1"

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli.monitor.feed import Feed
 from cluster_cli.monitor.layout import plain

@@ -6,9 +6,10 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
+from cluster_cli.output import render
 
 NOT_HEALTHY: Final = 13
 """ERROR_INVALID_DATA, as for a validation that fails."""
@@ -38,7 +39,7 @@ def show(session: Session) -> Screen:
         lines += [f"{'':<9}Cause: {each['cause']}", f"{'':<9}{each['next_step']}"]
     lines += _more(data["problem_count"] - len(data["problems"]), "problems")
     status = 0 if data["health"] in ("ok", "degraded") else NOT_HEALTHY
-    return Screen(text=render.printable("\n".join(lines)), data=data, status=status)
+    return Screen(text=screen.printable("\n".join(lines)), data=data, status=status)
 
 
 def _more(count: int, what: str) -> list[str]:

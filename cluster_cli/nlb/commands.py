@@ -18,8 +18,7 @@ from clussvc.api.support.arguments import assigned
 from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.nlb.config.port_rule import RuleScope
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import (
     ACCEPTED_BY_WINDOWS,
     FAILURES,
@@ -32,6 +31,7 @@ from clussvc.plugin.commands.session import (
 )
 from cluster_cli.nlb import health, waiting
 from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, NlbInvocation, Shape
+from cluster_cli.output import render
 
 OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
 STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 
 STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "unknown": 3}

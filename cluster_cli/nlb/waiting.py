@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_CANCELLED, CommandFailed, Session
 from cluster_cli import commands
 from cluster_cli.nlb.syntax import NlbInvocation

@@ -6,25 +6,29 @@ first, and counts those that it leaves out. A cause or a next step is shown whol
 
 from __future__ import annotations
 
-import shlex
-import textwrap
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Final
 
 from clussvc.model.user_input import units
-from clussvc.model.user_input.text import width
-from clussvc.plugin.commands.output import databases, restore_tests, tables, terminal
-from clussvc.plugin.commands.output.terminal import Paint, cell, shortened
-
-Data = Mapping[str, Any]
+from clussvc.plugin.commands.output import databases, layout, restore_tests
+from clussvc.plugin.commands.output.health import (
+    UNLIMITED,
+    Data,
+    age_of,
+    problem_lines,
+    problem_section,
+    problem_title,
+    state_of,
+    wrapped,
+)
+from clussvc.plugin.commands.output.layout import Paint, cell, shortened
 
 LINES_MIN: Final = 20
 NODE_ROWS_MAX: Final = 5
 """With more nodes, a screen that is too short for everything has a summary of them instead of a table."""
 GROUP_LINES_MIN: Final = 3
 """The heading, the worst group, and the count of the others."""
-_UNLIMITED: Final = 10**9
 
 
 def overview(health: Data, paint: Paint, size: tuple[int, int] | None) -> list[str]:
@@ -32,10 +36,10 @@ def overview(health: Data, paint: Paint, size: tuple[int, int] | None) -> list[s
 
     One line is left for the shell's prompt. The worst problem is shown whole, even if it needs more lines than that.
     """
-    columns, lines = (size[0], max(size[1], LINES_MIN) - 1) if size else (None, _UNLIMITED)
+    columns, lines = (size[0], max(size[1], LINES_MIN) - 1) if size else (None, UNLIMITED)
     head = _head(health, paint, columns)
     nodes = _node_table(health["nodes"], paint, columns)
-    wanted = [section(health, paint, columns, _UNLIMITED) for section in (_groups, _replication, _problems)]
+    wanted = [section(health, paint, columns, UNLIMITED) for section in (_groups, _replication, _problems)]
     if len(head) + sum(len(part) + 1 for part in (nodes, *wanted) if part) > lines:
         least = [
             min(len(wanted[0]), GROUP_LINES_MIN),
@@ -83,23 +87,23 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
     ]
     return [
         f"Cluster {paint(name, 'heading')}: {paint(level, level)}{answered}",
-        *_wrapped(cell(health["headline"]), columns, 3),
+        *wrapped(cell(health["headline"]), columns, 3),
         *running,
         *([shortened(f"Patch window: open until {due['end']}; its run has not started", columns)] if due else ()),
         *([shortened(f"Next patch window: {window['start']}", columns)] if window else ()),
         paint(shortened(f"Quorum: {held}", columns), "" if quorum["held"] else "failed"),
-        *(_wrapped(cell(f"At risk: {risk}"), columns) if risk else ()),
-        *(_wrapped(cell(f"Timing: {lengthened}"), columns) if lengthened else ()),
+        *(wrapped(cell(f"At risk: {risk}"), columns) if risk else ()),
+        *(wrapped(cell(f"Timing: {lengthened}"), columns) if lengthened else ()),
     ]
 
 
 def _node_table(nodes: Sequence[Data], paint: Paint, columns: int | None) -> list[str]:
     rows = [
-        (one["name"], one["health"], _node_state(one), one["groups"], tables.text(one["addresses"])) for one in nodes
+        (one["name"], one["health"], _node_state(one), one["groups"], layout.text(one["addresses"])) for one in nodes
     ]
     header = ("NODE", "HEALTH", "STATE", "GROUPS", "ADDRESSES")
     with_sites = _with_column(header, rows, "SITE", [one.get("site", "") for one in nodes])
-    return terminal.table(*_with_column(*with_sites, "USED", [_used(one) for one in nodes]), paint, columns)
+    return layout.table(*_with_column(*with_sites, "USED", [_used(one) for one in nodes]), paint, columns)
 
 
 def _node_state(node: Data) -> str:
@@ -133,24 +137,16 @@ def _groups(health: Data, paint: Paint, columns: int | None, lines: int) -> list
     if not total:
         return []
     shown = groups if len(groups) == total < lines else groups[: max(lines - 2, 0)]
-    rows = [(one["name"], one["health"], state_of(one), _nodes_of(one), tables.text(_addresses(one))) for one in shown]
+    rows = [(one["name"], one["health"], state_of(one), _nodes_of(one), layout.text(_addresses(one))) for one in shown]
     header = ("GROUP", "HEALTH", "STATE", "NODE", "ADDRESSES")
-    providers = [tables.text(one.get("depends_on")) for one in shown]
-    table = terminal.table(*_with_column(header, rows, "DEPENDS ON", providers), paint, columns) if shown else []
+    providers = [layout.text(one.get("depends_on")) for one in shown]
+    table = layout.table(*_with_column(header, rows, "DEPENDS ON", providers), paint, columns) if shown else []
     if len(shown) == total:
         return table
     left: Counter[str] = Counter(health["counts"]) - Counter(one["health"] for one in shown)
     counts = ", ".join(f"{left[level]} {level}" for level in ("failed", "unknown", "degraded", "ok") if left[level])
     remedy = "cluster group list" if columns is None else "--full"
     return [*table, shortened(f"... and {total - len(shown)} more ({counts}); see {remedy}", columns)]
-
-
-def state_of(one: Data) -> str:
-    """Return the observed state of a group or resource, with its marks."""
-    marks = [mark for mark in ("maintenance", "restart_pending", "disabled") if one.get(mark)]
-    if disabled := one.get("disabled_resources"):
-        marks.append(f"{len(disabled)} disabled")
-    return str(one["observed"]) + (f" ({', '.join(marks).replace('_', ' ')})" if marks else "")
 
 
 def _addresses(group: Data) -> list[str]:
@@ -167,7 +163,7 @@ def _replication(health: Data, paint: Paint, columns: int | None, lines: int) ->
     found = [f"Replication in {name}: {text}" for name, text in described if text]
     tested = (group for group in health["groups"] if "restore_test" in group and not group["parallel"])
     found += [f"Restore test of {cell(group['name'])}: {cell(restore_tests.describe(group))}" for group in tested]
-    whole = [line for each in found for line in _wrapped(each, columns, 3)]
+    whole = [line for each in found for line in wrapped(each, columns, 3)]
     if len(whole) <= lines:
         return whole
     if len(found) > lines > 1:
@@ -212,7 +208,9 @@ def _problems(health: Data, paint: Paint, columns: int | None, lines: int) -> li
     # More problems are listed before any of them gets its details.
     body = [whole[0]]
     for each in problems[1 : max(lines - len(whole[0]), 0)]:
-        body.append([paint("*", each["health"]) + shortened(cell(f"* {_title(each, health['at_ms'])}."), columns)[1:]])
+        body.append(
+            [paint("*", each["health"]) + shortened(cell(f"* {problem_title(each, health['at_ms'])}."), columns)[1:]]
+        )
     for at in range(1, len(body)):
         if sum(map(len, body)) + len(whole[at]) - 1 < lines:
             body[at] = whole[at]
@@ -221,55 +219,10 @@ def _problems(health: Data, paint: Paint, columns: int | None, lines: int) -> li
     return [paint(shortened(heading, columns), "heading"), *(line for each in body for line in each)]
 
 
-def problem_lines(problem: Data, now_ms: int, paint: Paint, columns: int | None) -> list[str]:
-    """Format a problem: its object, node, age, cause and next step."""
-    cause = f": {problem['cause']}" if problem["cause"] else ""
-    first, *rest = _wrapped(cell(f"* {_title(problem, now_ms)}{cause}."), columns)
-    steps = _step_lines(problem, columns) if problem["next_step"] else []
-    return [paint(first[:1], problem["health"]) + first[1:], *rest, *steps]
-
-
-def _step_lines(problem: Data, columns: int | None) -> list[str]:
-    """Wrap the next step so that its command can be pasted. The first part of a broken one would be another command."""
-    lines = _wrapped(f"  Next: {cell(problem['next_step'])}", columns)
-    action = problem.get("next_action")
-    if not action or columns is None or lines[-1].endswith(cell(action["line"])):
-        return lines
-    lines = [*_wrapped(f"  Next: {cell(action['intro'])}", columns), " "]
-    for word in map(shlex.quote, shlex.split(cell(action["line"]))):
-        if lines[-1].strip() and width(f"{lines[-1]} {word} \\") > columns:
-            lines[-1] += " \\"
-            lines.append("   ")
-        lines[-1] += f" {word}"
-    return lines
-
-
-def _title(problem: Data, now_ms: int) -> str:
-    return str(problem["summary"]) + (f" ({_age(problem, now_ms)} ago)" if problem["since_ms"] else "")
-
-
-def _age(one: Data, now_ms: int) -> str:
-    return units.rounded(max(now_ms - one["since_ms"], 0) // 1_000, "s")
-
-
-def _wrapped(text: str, columns: int | None, lines_max: int = _UNLIMITED) -> list[str]:
-    if columns is None:
-        return [text]
-    lines = [text]
-    # textwrap counts characters, of which some take two columns.
-    for room in range(columns, 2, -1):
-        lines = textwrap.wrap(text, room, subsequent_indent="  ", break_on_hyphens=False)
-        if all(width(line) <= columns for line in lines):
-            break
-    if lines[lines_max:]:
-        lines[lines_max - 1 :] = [f"{lines[lines_max - 1]} {' '.join(each.strip() for each in lines[lines_max:])}"]
-    return [shortened(line, columns) for line in lines]
-
-
 def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint) -> list[str]:
     """Format one group with its resources and problems."""
-    since = f" for {_age(group, now_ms)}" if group["since_ms"] else ""
-    lines = tables.facts(
+    since = f" for {age_of(group, now_ms)}" if group["since_ms"] else ""
+    lines = layout.facts(
         [
             ("Group", group["name"]),
             ("Health", group["health"]),
@@ -284,11 +237,11 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
         paint,
     )
     rows = [
-        (one["name"], one["health"], state_of(one), one["node"], one["type_name"], tables.text(one["depends_on"]))
+        (one["name"], one["health"], state_of(one), one["node"], one["type_name"], layout.text(one["depends_on"]))
         for one in group["resources"]
     ]
     if rows:
-        lines += ["", *terminal.table(("RESOURCE", "HEALTH", "STATE", "NODE", "TYPE", "DEPENDS ON"), rows, paint)]
+        lines += ["", *layout.table(("RESOURCE", "HEALTH", "STATE", "NODE", "TYPE", "DEPENDS ON"), rows, paint)]
     return [*lines, *problem_section(group["problems"], now_ms, paint)]
 
 
@@ -301,9 +254,3 @@ def _constraints(group: Data) -> list[tuple[str, object]]:
         ("Priority", own if own == effective else f"{effective} (from a dependent; its own is {own})"),
         ("Uses", [f"{name}={amount}" for name, amount in group.get("uses", {}).items()]),
     ]
-
-
-def problem_section(problems: Sequence[Data], now_ms: int, paint: Paint) -> list[str]:
-    """Format problems in full under a heading, after an empty line. Without problems there are no lines."""
-    body = [line for each in problems for line in problem_lines(each, now_ms, paint, None)]
-    return ["", paint("Problems:", "heading"), *body] if body else []

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.model.user_input.spelling import closest_name
-from clussvc.plugin.commands.declaration import commands_of
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.commands import SUBJECTS, find_subject
+from cluster_cli.commands.catalogue import commands_of
 
 _SUBJECTS: Final = {
     **{f"{word}s": word for word in SUBJECTS if f"{word}s" not in SUBJECTS},

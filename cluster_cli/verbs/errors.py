@@ -6,8 +6,9 @@ import sys
 from typing import Final
 
 from clussvc.model.reports import Report
-from clussvc.plugin.commands.output import render, terminal
+from clussvc.plugin.commands.output import screen
 from cluster_cli.exit_codes import ExitCode as ExitCode
+from cluster_cli.output import terminal
 
 _BY_CODE: Final = {
     "bad-document": ExitCode.USAGE,
@@ -38,7 +39,7 @@ def exit_code(report: Report) -> ExitCode:
 
 def one_line(message: str) -> str:
     """Join the lines of a message. Those that are not sentences, such as the items of a list, get a semicolon."""
-    *lines, last = [line.strip() for line in render.printable(message).splitlines() if line.strip()] or [""]
+    *lines, last = [line.strip() for line in screen.printable(message).splitlines() if line.strip()] or [""]
     return " ".join([*(line if line.endswith((".", ":", "?", ";", ",")) else f"{line};" for line in lines), last])
 
 

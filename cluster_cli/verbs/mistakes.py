@@ -11,9 +11,9 @@ from typing import Final
 
 import click
 
-from clussvc.plugin.commands.declaration import commands_of
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs import program
 
 _OTHER_WORDS: Final = {

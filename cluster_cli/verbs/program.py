@@ -9,13 +9,12 @@ from typing import Any, Final, NamedTuple
 import click
 
 from clussvc.model.reports import Report
-from clussvc.plugin.commands import declaration
-from clussvc.plugin.commands.declaration import commands_of
-from clussvc.plugin.commands.output import render
 from clussvc.plugin.commands.session import UsageError
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
-from cluster_cli.commands import SECTIONS, SUBJECTS, find_subject, installed_subjects
+from cluster_cli.commands import SECTIONS, SUBJECTS, catalogue, find_subject, installed_subjects
+from cluster_cli.commands.catalogue import commands_of
+from cluster_cli.output import render
 from cluster_cli.verbs import aliases
 from cluster_cli.verbs.aliases import is_reserved
 from cluster_cli.verbs.errors import ExitCode, print_failure
@@ -118,7 +117,7 @@ def parameters(args: Sequence[str]) -> dict[str, Any]:
 
 def all_commands() -> Iterator[tuple[tuple[str, ...], click.Command]]:
     """Yield the words and the declaration of every complete command, in the order of the help."""
-    return ((declared.path, Parser(declared)) for declared in declaration.all_commands())
+    return ((declared.path, Parser(declared)) for declared in catalogue.all_commands())
 
 
 def run(args: Sequence[str]) -> int:

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from typing import Final, TextIO
 
 from clussvc.model.user_input.text import width
-from clussvc.plugin.commands.output.terminal import cell, is_terminal, shortened, size
+from clussvc.plugin.commands.output.layout import cell, shortened
+from cluster_cli.output.terminal import is_terminal, size
 
 PROGRESS_AFTER_S: Final = 0.5
 PROGRESS_INTERVAL_S: Final = 0.25

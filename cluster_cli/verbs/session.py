@@ -10,12 +10,12 @@ from typing import Any, Final
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from clussvc.plugin.commands.output import render, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import FAILURES, STATUS_PENDING, Session, UsageError, report_of
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
 from cluster_cli.commands.services import running
+from cluster_cli.output import render, terminal
 from cluster_cli.verbs import errors, waiting
 from cluster_cli.verbs.errors import ExitCode
 from cluster_cli.verbs.progress import Progress

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from clussvc.plugin.commands import kinds
-from clussvc.plugin.commands.declaration import Command, Parameter, commands_of, flag, option
+from clussvc.plugin.commands.declaration import Command, Parameter, flag, option
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.cluster_exe.syntax import is_option
+from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs import aliases
 
 WAIT_S_MAX: Final = 86_400

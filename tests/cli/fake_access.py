@@ -27,6 +27,7 @@ from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.operations import running
+from clussvc.model.ports.fence_agents import AgentMetadata
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
@@ -38,12 +39,12 @@ from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, 
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
-from clussvc.monitor.fencing.agents import AgentMetadata
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations, is_built_in_name
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.hook_runner import run_hook
 from clussvc.plugin.types.config_check import run_check
 from clussvc.quorum.membership.regroup import next_eviction
 from clussvc.quorum.membership.timing_advice import TimingMeasured
+from clussvc.resources.catalogue import built_in_declarations, is_built_in_name
 from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.resource_types.packages import Packages
 from clussvc.service.resource_types.problem_cache import ProblemCache

@@ -4,7 +4,7 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
-from cluster_cli.commands.administration.operation import how_to_continue
+from clussvc.plugin.commands.operations import how_to_continue
 from tests.operations.harness import run_command
 from tests.operations.scenarios.rolling_restart import ParallelGroup
 

@@ -13,7 +13,7 @@ from clussvc.model.aliases import resolve_alias
 from clussvc.model.properties import find_property
 from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.plugin.commands import templates
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.service.main import _parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config

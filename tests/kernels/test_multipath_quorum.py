@@ -6,9 +6,9 @@ import contextlib
 
 import pytest
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.devices.factory import open_device
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import QuorumDevice
 from tests.adapters.consensus.devices.device_fixtures import sector
 from tests.adapters.consensus.devices.test_contract import refused
 from tests.kernels.san import San, needs_multipath

@@ -16,8 +16,8 @@ from clussvc.admin.packages import discovery, guard
 from clussvc.api.requests import DECLARED, plain
 from clussvc.plugin.commands import actions, cards, declaration
 from clussvc.plugin.metrics import local_metrics
-from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.plugin.types.type_info import declaration_of
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.service.queries.jobs import answer_job
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
 from clussvc.plugin.testing import DeclarationContract
+from clussvc.resources.catalogue import BUILT_IN, built_in_type
 
 SAMPLES = {
     "Address": "192.0.2.50",

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.resources.resource_type import for_level
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state import updates
 from clussvc.state.apply.entry import apply
 from clussvc.state.apply.resource_types import with_types

@@ -76,11 +76,11 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.quorum.membership.fencing import FenceOrder
 from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats
 from clussvc.quorum.membership.peer_progress import PeerProgress
 from clussvc.quorum.witness import QueryWitness
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.nodes.connectivity import LinkStatus
 from clussvc.state.updates import (
     AddDependency,

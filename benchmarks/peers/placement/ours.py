@@ -21,7 +21,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state import updates
 from clussvc.state.apply.entry import apply
 from clussvc.state.constraints.availability import stopping_dependents

@@ -54,6 +54,7 @@ from clussvc.admin.chunking import Transfers
 from clussvc.admin.fencing import Fenced
 from clussvc.admin.handlers.support.request_ids import bind_request
 from clussvc.admin.many import DryRun, prepare, single_claim_refusal
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.redaction import redact_answer, redactor_of_call
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.views import dto
@@ -85,7 +86,6 @@ from clussvc.model.security.risks import ALL, Risk, RiskKind, risk_refusal
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.text import sanitize
 from clussvc.model.win32 import Win32
-from clussvc.resources.manifests import Manifest
 from clussvc.state import updates
 from clussvc.state.apply.credentials.certificates import is_revoked
 from clussvc.state.expectations import IS_STAYING

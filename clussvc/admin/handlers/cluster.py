@@ -31,15 +31,10 @@ from clussvc.admin.views import dto
 from clussvc.admin.views.health import assess, recent_tolerance
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Change, encoded
+from clussvc.api.results.explanations import Resilience
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.prediction import expected_outages
-from clussvc.diagnostics.resilience import (
-    NO_SITES,
-    Resilience,
-    loss_of_network,
-    sites,
-    tolerates_failure,
-)
+from clussvc.diagnostics.resilience import NO_SITES, loss_of_network, sites, tolerates_failure
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.diagnostics.status.overview import overview
 from clussvc.diagnostics.status.tolerance import tolerance

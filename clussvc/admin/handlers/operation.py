@@ -25,6 +25,7 @@ from clussvc.admin.handlers.base import (
     raise_if_refused,
     starts,
 )
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Role
 from clussvc.admin.visibility.limited import unlimited
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
@@ -37,7 +38,6 @@ from clussvc.model.operations import Lock, Operation, find_operation
 from clussvc.model.reports import Report
 from clussvc.model.security.risks import ALL, NEEDS_FORCE, Risk, RiskKind
 from clussvc.model.win32 import Win32
-from clussvc.resources.manifests import Manifest
 from clussvc.state.apply.operations import operation_not_found
 from clussvc.state.updates import CancelOperation, SaveOperation, StartOperation, Update
 

@@ -24,9 +24,9 @@ from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.handlers.self_fence import SelfFenceHandler
 from clussvc.admin.packages import discovery
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Caller
 from clussvc.api.requests import DECLARED, StartType
-from clussvc.resources.manifests import Manifest
 from clussvc.rollouts.deployment.handler.api_object import DeploymentHandler
 from clussvc.rollouts.patching.handler import PatchHandler
 

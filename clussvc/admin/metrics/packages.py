@@ -11,12 +11,13 @@ from typing import Final, TypeVar
 from prometheus_client.core import Metric
 
 from clussvc.admin.packages import discovery, guard
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.figures import Sample, running_on
-from clussvc.resources.manifests import BUILT_IN, Manifest
+from clussvc.resources.manifests import BUILT_IN
 
 T = TypeVar("T")
 

@@ -14,6 +14,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.admission import LARGE_WORK
 from clussvc.admin.checks.deploy_tokens import caller_of_steps
 from clussvc.admin.packages import guard, scope
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.engine.cluster import Cancelled, Failed, Interrupted
 from clussvc.api.engine.leftovers import abandoned_progress
@@ -27,7 +28,6 @@ from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Pro
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
-from clussvc.resources.manifests import Manifest
 from clussvc.state.apply.operations import lock_refusal
 from clussvc.state.updates import Batch, SaveOperation, Update
 from clussvc.system.syscalls import wall_ms

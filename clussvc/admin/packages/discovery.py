@@ -13,10 +13,11 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.requests import MODULES
 from clussvc.model.errors import ClusterError
 from clussvc.plugin import API_VERSION
-from clussvc.resources.manifests import BUILT_IN, Manifest
+from clussvc.resources.manifests import BUILT_IN
 
 ENTRY_POINT_GROUP: Final = "clussvc.plugins"
 BROKEN: Final = "plugin-broken"

@@ -21,9 +21,9 @@ from types import FrameType, ModuleType
 from typing import Final, Generic, TypeVar
 
 from clussvc.admin.packages.discovery import broken
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.packages.scope import jobs_of
 from clussvc.api.engine.cluster import Cancelled, Interrupted
-from clussvc.resources.manifests import Manifest
 from clussvc.system import masking
 from clussvc.system.thread_tracer import ThreadTracer
 

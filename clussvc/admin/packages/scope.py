@@ -8,11 +8,11 @@ from contextvars import ContextVar
 from typing import Final
 
 from clussvc.admin.packages.discovery import manifest_of
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Query, R
 from clussvc.model.win32 import Win32
-from clussvc.resources.manifests import Manifest
 
 _CALLER: Final = ContextVar("calling_package", default="")
 

@@ -6,9 +6,10 @@ import time
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.visibility.limited import is_limited
+from clussvc.api.results.explanations import Resilience
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.recorded import RecordedHistory
-from clussvc.diagnostics.resilience import Resilience, ResilienceCache
+from clussvc.diagnostics.resilience import ResilienceCache
 from clussvc.diagnostics.rules.replication import reporting_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle

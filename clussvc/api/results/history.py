@@ -5,9 +5,7 @@ from typing import NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.api.results.cluster import Simulation
 from clussvc.api.results.objects import NodeReply
-from clussvc.diagnostics.history.availability import GroupAvailability
-from clussvc.diagnostics.history.coverage import MissingPeriod
-from clussvc.diagnostics.history.timeline import TimelineRow
+from clussvc.api.results.outages import GroupAvailability, MissingPeriod, TimelineRow
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
 from clussvc.model.outages.incidents import NodeIncidents

@@ -3,7 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
-from clussvc.diagnostics.explain.placement import Explanation
+from clussvc.api.results.explanations import Explanation
 from clussvc.groups.planning.rolling_restart import RestartStep
 from clussvc.model.problems import Problem
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition

@@ -9,10 +9,10 @@ from __future__ import annotations
 import errno
 import os
 
-from clussvc.admin.access import Registrants
 from clussvc.consensus.devices.discovery import examine
 from clussvc.consensus.devices.shared_file import SharedFile, device_error
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.protocols.scsi_generic import Ioctl
 from clussvc.system.storage.reservations import Reservations
 
@@ -35,7 +35,7 @@ class ExclusiveDevice(SharedFile):
 
 
 class BlockDevice(ExclusiveDevice):
-    """A :class:`clussvc.admin.access.QuorumDevice` on a block device."""
+    """A :class:`clussvc.model.ports.devices.QuorumDevice` on a block device."""
 
     def __init__(self, path: str, ioctl: Ioctl | None = None) -> None:
         """Raises ClusterError: ``device-lost``, ``device-unsuitable``."""

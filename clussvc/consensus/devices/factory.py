@@ -6,7 +6,6 @@ import os
 import stat
 from collections.abc import Callable
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.devices.block_device import BlockDevice, ExclusiveDevice
 from clussvc.consensus.devices.iscsi import IscsiDevice
 from clussvc.consensus.devices.multipath_device import MultipathDevice
@@ -14,6 +13,7 @@ from clussvc.consensus.devices.shared_file import SharedFile, device_error
 from clussvc.consensus.devices.type_device import TypeDevice, TypeProcess
 from clussvc.consensus.devices.type_protocol import parse_url
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import QuorumDevice
 from clussvc.system.storage.multipath import maps
 from clussvc.system.storage.multipath.paths import ScsiPath, paths_of
 

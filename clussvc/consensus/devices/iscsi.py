@@ -23,8 +23,8 @@ from typing import Any, Final
 
 import structlog
 
-from clussvc.admin.access import Registrants
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.system.host.distribution import detect
 from clussvc.system.storage.protocols import scsi
@@ -104,7 +104,7 @@ def session_number(target: str, lun: int) -> tuple[int, int]:
 
 
 class IscsiDevice:
-    """A :class:`clussvc.admin.access.QuorumDevice` on one iSCSI session with one LUN."""
+    """A :class:`clussvc.model.ports.devices.QuorumDevice` on one iSCSI session with one LUN."""
 
     def __init__(self, url: str, *, initiator: str, timeout_ms: int) -> None:
         """Connect to ``iscsi://HOST[:PORT]/TARGET/LUN``. ``timeout_ms`` limits each request, rounded up to seconds.

@@ -15,11 +15,11 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final, TypeVar
 
-from clussvc.admin.access import Registrants
 from clussvc.consensus.devices.block_device import ExclusiveDevice
 from clussvc.consensus.devices.iscsi import TEMPORARY_KEY_BIT
 from clussvc.consensus.devices.shared_file import BUFFER_BYTES
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.system.storage.multipath.gate import path_problems
 from clussvc.system.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, is_idle
@@ -57,7 +57,7 @@ def _probe(path: DiskPath) -> bytes:
 
 
 class MultipathDevice(ExclusiveDevice):
-    """A :class:`clussvc.admin.access.QuorumDevice` on a multipath map of SCSI disks."""
+    """A :class:`clussvc.model.ports.devices.QuorumDevice` on a multipath map of SCSI disks."""
 
     def __init__(
         self,
@@ -79,7 +79,7 @@ class MultipathDevice(ExclusiveDevice):
             raise
 
     def path_problem(self) -> str:
-        """See :class:`clussvc.admin.access.HasPaths`."""
+        """See :class:`clussvc.model.ports.devices.HasPaths`."""
         return path_problems(self._path)
 
     def close(self) -> None:

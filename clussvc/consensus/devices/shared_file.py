@@ -15,9 +15,9 @@ import mmap
 import os
 import stat
 
-from clussvc.admin.access import Registrants
 from clussvc.consensus.devices.discovery import file_system_of
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 BUFFER_BYTES = 1024 * 1024
@@ -43,7 +43,7 @@ def _identity(status: os.stat_result) -> tuple[int, int]:
 
 
 class SharedFile:
-    """A :class:`clussvc.admin.access.QuorumDevice` in a regular file."""
+    """A :class:`clussvc.model.ports.devices.QuorumDevice` in a regular file."""
 
     reservations = False
 

@@ -23,7 +23,6 @@ from typing import Final
 import msgspec
 import structlog
 
-from clussvc.admin.access import Registrants
 from clussvc.consensus.devices import type_protocol
 from clussvc.consensus.devices.type_protocol import (
     FRAME_BYTES_MAX,
@@ -41,6 +40,7 @@ from clussvc.consensus.devices.type_protocol import (
     WriteAt,
 )
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.system.framing import FrameTooLongError, read_frame
 
@@ -242,7 +242,7 @@ class _ProtocolError(Exception):
 
 
 class TypeDevice:
-    """A :class:`clussvc.admin.access.QuorumDevice` on storage that this node has won by arbitration."""
+    """A :class:`clussvc.model.ports.devices.QuorumDevice` on storage that this node has won by arbitration."""
 
     reservations = True
 

@@ -2,7 +2,7 @@
 
 It opens the device on the first request and reopens it after it was lost. Each time it first checks the superblock, so
 that it never uses the wrong disk. It then restores the reservation key unless another node has taken over
-(:meth:`clussvc.admin.access.QuorumDevice.resume`), so a broken session does not lose the disk.
+(:meth:`clussvc.model.ports.devices.QuorumDevice.resume`), so a broken session does not lose the disk.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ import time
 from collections.abc import Callable
 from typing import assert_never
 
-from clussvc.admin.access import HasPaths, QuorumDevice
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import HasPaths, QuorumDevice
 from clussvc.model.quorum import Quorum
 from clussvc.quorum.disk.layout import (
     FIRST_SLOT_SECTOR,
@@ -241,7 +241,7 @@ def _has_our_slots(device: QuorumDevice, quorum: Quorum) -> bool:
 def perform(device: QuorumDevice, request: DiskRequest) -> bytes:
     """Perform a request on the device. Returns the data of a read, and empty bytes otherwise.
 
-    Raises ClusterError as documented by :class:`clussvc.admin.access.QuorumDevice`.
+    Raises ClusterError as documented by :class:`clussvc.model.ports.devices.QuorumDevice`.
     """
     match request:
         case Read():

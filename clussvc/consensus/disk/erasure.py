@@ -12,8 +12,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import QuorumDevice
 from clussvc.quorum.disk.layout import CHUNK_SECTORS, SECTOR_BYTES, decode_superblock, encode_superblock
 from clussvc.system.clock import steady_ms
 

@@ -19,11 +19,12 @@ from typing import assert_never
 
 import structlog
 
-from clussvc.admin.access import Done, Outcome, OutcomeKind, QuorumDevice
 from clussvc.consensus.disk import wire
 from clussvc.consensus.disk.device_worker import DeviceWorker, superblock_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.ports.devices import QuorumDevice
+from clussvc.model.ports.proposals import Done, Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import DiskTiming
 from clussvc.quorum.disk.encryption import DiskCipher

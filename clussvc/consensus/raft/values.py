@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Protocol
 
-from clussvc.admin.access import Done, Outcome, OutcomeKind
+from clussvc.model.ports.proposals import Done, Outcome, OutcomeKind
 
 __all__ = ["Done", "Outcome", "OutcomeKind", "PriorProgress", "RaftPosition", "RaftSettings", "StateMachine"]
 

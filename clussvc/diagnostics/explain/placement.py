@@ -6,8 +6,8 @@ The explanation is computed by the same functions that make the decisions, so it
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 
+from clussvc.api.results.explanations import Candidate, Explanation
 from clussvc.diagnostics.explain.constraints import describe_constraints
 from clussvc.diagnostics.prediction import describe_own_wait, expected_outages
 from clussvc.groups.networks import failed_network_nodes
@@ -34,40 +34,12 @@ from clussvc.model.sentences.reasons import in_past_tense
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
-from clussvc.quorum.recovery.outage import ExpectedOutage
 from clussvc.quorum.recovery.waits import waits_in
 from clussvc.state.constraints.dependencies import is_wanted
 from clussvc.state.instances import possible_nodes
 from clussvc.state.updates import AssignGroup
 
 Uptimes = Mapping[NodeId, NodeUptime] | None
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Candidate:
-    """One node, assessed as a possible owner of the group."""
-
-    node: str
-    able: bool
-    """Whether the node owns the group or could take it now."""
-    words: str
-    """The assessment as a sentence. The field name is a public JSON key."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Explanation:
-    """The explanation of one group. ``because`` is the reason recorded when it was last assigned or released."""
-
-    group: str
-    owner: str
-    because: str
-    candidates: tuple[Candidate, ...]
-    """All nodes, in the order of the group's node list."""
-    next: str
-    """Where the group goes if it has no owner, or where it would fail over to if it has one."""
-    policies: tuple[str, ...]
-    outage: ExpectedOutage | None = None
-    """None if the group does not run, or if other instances of it would go on serving."""
 
 
 def explain_group(config: Config, group_id: GroupId, *, now_ms: int, uptimes: Uptimes = None) -> Explanation:

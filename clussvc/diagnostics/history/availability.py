@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
+from clussvc.api.results.outages import GroupAvailability
 from clussvc.diagnostics.history.event_index import EventIndex, client_networks
 from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.outages import FARM_HEALTH, Outage
@@ -31,29 +32,6 @@ EVENTS: Final = (*REPLAYED, *RENAMES, GAP, STATE, TRIMMED, FARM_HEALTH, "group.i
 _OFFLINE_NOTES_MAX: Final = 3
 
 Span = tuple[int, int]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class GroupAvailability:
-    """The figures of one group. ``percent`` is None if it was never in service in the covered time."""
-
-    name: str
-    percent: float | None
-    covered_ms: int
-    """The part of the period in which the group existed and the history shows its state."""
-    offline_ms: int
-    """The part of the covered time in which it was not meant to run."""
-    planned_ms: int
-    unplanned_ms: int
-    outages: int
-    longest_ms: int
-    uncertainty_ms: int
-    """How much shorter the downtime may have been, after a power loss or a network fault that cannot be located."""
-    at_least: bool
-    """Whether an outage may have begun earlier than the history shows."""
-    down_now: bool
-    unconfirmed_ms: int = 0
-    """The downtime that is only assumed, because the answering node has no quorum and other nodes may run the group."""
 
 
 @dataclass(slots=True)

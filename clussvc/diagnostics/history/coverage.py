@@ -7,9 +7,10 @@ still have the outages of such a period, but never its changes.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final, Protocol
 
+from clussvc.api.results.outages import MissingPeriod
 from clussvc.model.records import GAP, HistoryEntry, Selection
 from clussvc.model.service_log.lines import format_time
 
@@ -23,16 +24,6 @@ class ReadEvents(Protocol):
 
     def __call__(self, *, after: int, limit: int, only: Selection) -> Sequence[HistoryEntry]:
         """Return the matching events after a cursor, oldest first."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MissingPeriod:
-    """Events are missing between two cursors. ``after`` and ``since_ms`` are 0 if all earlier ones are missing."""
-
-    after: int
-    before: int
-    since_ms: int
-    until_ms: int
 
 
 def missing_periods(read: ReadEvents, only: Selection, after: int = 0) -> list[MissingPeriod]:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
+from clussvc.api.results.outages import Downtime, TimelineRow
 from clussvc.diagnostics.history.event_index import EventIndex, client_networks
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.membership import Membership
@@ -16,33 +17,6 @@ from clussvc.model.outages.retention import TRIMMED
 from clussvc.model.records import HistoryEntry
 
 ROWS_MAX: Final = 100
-
-
-@dataclass(frozen=True, slots=True)
-class Downtime:
-    """One period of downtime. ``ended_ms`` is None while it lasts."""
-
-    began_ms: int
-    ended_ms: int | None
-    planned: bool
-    cause: str
-    uncertainty_ms: int = 0
-    """How much later it may have begun."""
-    at_least: bool = False
-    """Whether it may have begun earlier."""
-    code: str = ""
-    """The code of the problem that began it, as status reported it then."""
-    object: str = ""
-    """The object of that problem."""
-
-
-@dataclass(frozen=True, slots=True)
-class TimelineRow:
-    """The downtimes of the ``cluster``, or of one ``node`` or ``group``."""
-
-    kind: str
-    name: str
-    gaps: list[Downtime]
 
 
 def timeline_rows(

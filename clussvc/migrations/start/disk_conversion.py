@@ -17,8 +17,8 @@ from clussvc.migrations.start.stored_state import Replay
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import base_timing, disk_timing
-from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.quorum.disk.owner import ConversionInterrupted
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.setup.bootstrap import Bootstrap, next_boot
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read

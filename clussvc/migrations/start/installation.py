@@ -22,7 +22,7 @@ from clussvc.migrations.start.stored_state import Replay, StoredNode
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.records import HistoryEntry, history_entries
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_bootstrap
 from clussvc.setup.node_config import NodeConfig
 from clussvc.system import codec

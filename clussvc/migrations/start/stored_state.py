@@ -25,7 +25,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.records import HistoryEntry, history_entries
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.setup.bootstrap import Bootstrap, read_database, read_initial_snapshot
 from clussvc.setup.node_config import NodeConfig
 from clussvc.state.apply.entry import Applied

@@ -17,7 +17,7 @@ from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, monitor_direct
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.tags import ProcessTags
-from clussvc.plugin.sdk.catalogue import built_in_type
+from clussvc.resources.catalogue import built_in_type
 from clussvc.system.process.cgroups import ControlGroup, find_group, is_frozen_process
 from clussvc.system.process.send_queues import stop_sending
 from clussvc.system.process.tree import everything_of, kill_all, list_processes

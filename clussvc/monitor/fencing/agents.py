@@ -22,12 +22,12 @@ import re
 import time
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.fence_agents import AgentMetadata
 from clussvc.monitor.fencing.agent_run import OUTPUT_BYTES_MAX, run_agent
-from clussvc.monitor.fencing.catalogue import ParameterHelp, parameter_help
+from clussvc.monitor.fencing.catalogue import parameter_help
 
 METADATA_TIMEOUT_MS: Final = 30_000
 """Most agents load large Python libraries first, which takes long on a busy machine."""
@@ -39,46 +39,6 @@ _UNFENCING_FLAGS: Final = ("automatic", "on_target")
 _IGNORED: Final = "Ignoring option"
 _INFER_OFF_FROM_SILENCE: Final = ("fence_crosslink", "fence_evacuate")
 """Agents that infer from silence that a machine is off, which their metadata does not reveal."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AgentMetadata:
-    """The metadata of a fence agent."""
-
-    description: str
-    parameters: frozenset[str]
-    """All accepted parameter names, including deprecated ones."""
-    required: frozenset[str]
-    """The required parameters, by their current names."""
-    actions: frozenset[str]
-    former: Mapping[str, str] = field(default_factory=dict)
-    """The current name of each deprecated parameter."""
-    leaves_running: bool = False
-    """Whether the agent only isolates the machine, or infers from silence that it is off."""
-    needs_unfencing: bool = False
-    """Whether the node must run ``on`` for itself when it joins."""
-    timeout_s: int = 0
-    """The longest timeout that the agent declares for a power action or ``status``; 0 if it declares none."""
-    help: tuple[ParameterHelp, ...] = field(default=(), compare=False)
-
-    @property
-    def powers_on(self) -> bool:
-        """Whether ``on`` may follow ``off``. An agent that lists no actions is assumed to have the usual ones."""
-        return not self.needs_unfencing and (not self.actions or "on" in self.actions)
-
-    @property
-    def machine_parameter(self) -> str:
-        """The parameter that selects the machine on the device, if the agent needs one.
-
-        As in Pacemaker, its value defaults to the node's name.
-        """
-        if "port_as_ip" in self.parameters:
-            # The device controls one machine, and the parameter is an alias for its address.
-            return ""
-        if "plug" in self.parameters:
-            return "plug"
-        # An optional "port" may be a TCP port instead.
-        return "port" if "port" in self.required else ""
 
 
 def read_metadata(agent: str, *, timeout_ms: int = METADATA_TIMEOUT_MS) -> AgentMetadata:

@@ -4,26 +4,15 @@ from __future__ import annotations
 
 import os
 import xml.etree.ElementTree as ElementTree
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.ports.fence_agents import ParameterHelp
 from clussvc.monitor.fencing.agent_run import SEARCH_PATH
 
 _NOT_AGENTS: Final = frozenset({"fence_ack_manual", "fence_tool", "fence_node", "fence_virtd", "fence_kdump_send"})
 """Programs that are named like agents."""
 _NOT_SETTINGS: Final = frozenset({"action", "help", "version"})
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ParameterHelp:
-    """A parameter as the agent's metadata describes it."""
-
-    name: str
-    doc: str
-    default: str
-    choices: tuple[str, ...]
-    """The values that it accepts; empty if it accepts any text."""
 
 
 def installed_agents() -> list[str]:

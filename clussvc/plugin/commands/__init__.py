@@ -20,12 +20,11 @@ if TYPE_CHECKING:
     from clussvc.plugin.commands.actions import Action, console_actions
     from clussvc.plugin.commands.cards import Card, Cell, group_cards, resource_cards
     from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
-    from clussvc.plugin.commands.output.render import Screen, printable
-    from clussvc.plugin.commands.output.tables import facts
-    from clussvc.plugin.commands.output.terminal import table
+    from clussvc.plugin.commands.operations import perform
+    from clussvc.plugin.commands.output.layout import facts, table
+    from clussvc.plugin.commands.output.screen import Screen, printable
     from clussvc.plugin.commands.session import Session, UsageError
     from clussvc.plugin.commands.templates import find_template
-    from cluster_cli.commands.administration.operation import perform
 
 __all__ = [
     "Action",
@@ -66,9 +65,9 @@ _NAMES_BY_MODULE: Final = {
     "clussvc.plugin.commands.cards": ("Card", "Cell", "group_cards", "resource_cards"),
     "clussvc.plugin.commands.declaration": ("argument", "change", "flag", "option", "query", "together"),
     "cluster_cli.commands.administration.operation": ("perform",),
-    "clussvc.plugin.commands.output.render": ("Screen", "printable"),
-    "clussvc.plugin.commands.output.tables": ("facts",),
-    "clussvc.plugin.commands.output.terminal": ("table",),
+    "cluster_cli.output.render": ("Screen", "printable"),
+    "cluster_cli.output.tables": ("facts",),
+    "clussvc.plugin.commands.output.layout": ("table",),
     "clussvc.plugin.commands.session": ("Session", "UsageError"),
     "clussvc.plugin.commands.templates": ("find_template",),
 }

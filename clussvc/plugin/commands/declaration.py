@@ -15,14 +15,13 @@ one option there calls the same function. Other subjects get their cluster.exe f
 
 from __future__ import annotations
 
-import importlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final, Literal, NamedTuple, TypeVar
 
 from clussvc.plugin.commands.kinds import Word
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
-from cluster_cli.commands import SUBJECTS, find_subject
+from cluster_cli.commands import SUBJECTS
 
 Function = TypeVar("Function", bound=Callable[..., Screen])
 
@@ -136,40 +135,3 @@ def together(*parameters: Parameter) -> Callable[[Function], Function]:
         return function
 
     return declare
-
-
-def commands_of(word: str) -> dict[tuple[str, ...], Command]:
-    """Return the commands with that first word, in the order of their declaration.
-
-    Raises ClusterError(``plugin-broken``) for an installed package that cannot be imported.
-    """
-    subject = find_subject(word)
-    if subject is None:
-        return {}
-    if word in SUBJECTS:
-        is_absolute = subject.module.startswith("clussvc.")
-        importlib.import_module(subject.module if is_absolute else f"cluster_cli.commands.{subject.module}")
-    else:
-        _import_installed(word, subject.module)
-    return {path: command for path, command in _DECLARED.items() if path[0] == word}
-
-
-def _import_installed(word: str, module: str) -> None:
-    from clussvc.admin.packages.discovery import broken, manifest_of
-
-    manifest = manifest_of(word)
-    assert manifest is not None
-    if manifest.problem:
-        raise broken(manifest, manifest.problem)
-    try:
-        importlib.import_module(module)
-    except (Exception, SystemExit) as error:
-        raise broken(manifest, f"cannot import {module}: {type(error).__name__}: {error}") from error
-    if not any(path[0] == word for path in _DECLARED):
-        raise broken(manifest, f"declares no command that begins with {word!r}")
-
-
-def all_commands() -> Iterator[Command]:
-    """Yield every command of this release, in the order of the help."""
-    for word in SUBJECTS:
-        yield from commands_of(word).values()

@@ -8,7 +8,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.output import differences, impact
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 
 PRIVATE: Final = "Parameters/"

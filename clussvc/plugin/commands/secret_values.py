@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from clussvc import api
 from clussvc.api.requests import Change
@@ -13,6 +13,8 @@ from clussvc.model.security.mask import SECRET_PROPERTIES
 from clussvc.model.user_input.programs import SETTING_LISTS, VARIABLE_LISTS, split_entry
 from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands.declaration import option
+from clussvc.plugin.commands.kinds import LocalFile
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 
 
@@ -137,3 +139,12 @@ def marked_by_value(changes: Sequence[Change], values: Sequence[str]) -> list[Ch
             change.replacing("common", [*change.argument("common"), marks_assignment(names)]) if names else change
         )
     return marked
+
+
+SECRET_FILE: Final = option(
+    "--secret-file",
+    LocalFile("name=file"),
+    "Read a secret value from a file, or from standard input for -. Can be repeated.",
+    "secret_files",
+    many=True,
+)

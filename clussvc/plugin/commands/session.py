@@ -187,14 +187,14 @@ class Session:
         risks = unaccepted(risks, self.accepted)
         if not risks or self.whatif:
             return
-        may_ask = self.asks and not self.confirmed and not self.json and impact.at_terminal()
+        may_ask = self.asks and not self.confirmed and not self.json and streams.at_terminal()
         if not (self.confirmed or may_ask) and unaccepted(risks, self.implied):
             remedy = f"add {self.option('force')}"
             refusal = risks_report(risks, remedy, "not-confirmed") if self.asks else risks_report(risks, remedy)
             raise CommandFailed(refusal.status, refusal.message, refusal.code)
         for sentence in impact.cut([risk.text for risk in risks]):
             self.print_warning(f"Warning: {sentence}")
-        if may_ask and not impact.ask("Continue?"):
+        if may_ask and not streams.ask("Continue?"):
             message = "Nothing was changed. Add /yes to skip the question."
             raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
         self.accepted.update(risk.id for risk in risks)

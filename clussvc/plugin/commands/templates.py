@@ -33,7 +33,7 @@ from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.secret_values import from_environment_file
-from clussvc.plugin.commands.session import CommandFailed, Session
+from clussvc.plugin.commands.session import CommandFailed
 
 SHIPPED: Final = Path(__file__).parents[2] / "resources" / "templates"
 SCRIPTS: Final = (
@@ -477,12 +477,3 @@ def _optional_properties(resource: _Planned, lists: Sequence[Assigned]) -> Itera
 
 def _assigned(name: str, text: str) -> Assigned:
     return Assigned(name=name, text=text, parts=split_list(text))
-
-
-def with_mirror(session: Session, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
-    """Return a template's changes with a mirrored disk in place of the shared one, if the value ``mirror`` is given."""
-    if not given.get("mirror"):
-        return changes
-    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
-
-    return in_place_of_disk(session, changes, given)

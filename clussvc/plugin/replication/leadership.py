@@ -42,9 +42,9 @@ from clussvc.plugin.replication.switchover import (
     require_current_data,
 )
 from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.sdk.progress import reporting_progress
 from clussvc.plugin.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.ocf.actions import reporting_progress
 from clussvc.state.replication.durability import CommitRule
 from clussvc.state.replication.modes import MODE_PROPERTIES, mode_problems
 

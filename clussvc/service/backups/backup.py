@@ -20,7 +20,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.messages import Flag, Message
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.service.backups.encryption import age
 from clussvc.system import codec
 

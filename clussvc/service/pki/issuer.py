@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
-from clussvc.admin.access import Clock, ClusterAccess
+from clussvc.admin.access import ClusterAccess
 from clussvc.admin.own_certificate import key_of
 from clussvc.consensus.transport.authority import Authority, fingerprint
 from clussvc.consensus.transport.join_token import ParsedJoinToken, make_token, new_secret, secret_sha256
 from clussvc.consensus.transport.key_ring import KeyRing
+from clussvc.model.ports.clock import Clock
 from clussvc.model.reports import Report
 from clussvc.model.security.certificate_expiry import issue_time_ms
 from clussvc.state.updates import AddJoinToken

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 
-from clussvc.admin.access import Clock
+from clussvc.model.ports.clock import Clock
 
 WAIT_S: Final = 2.0
 """How long a caller waits for new readings before it uses the previous ones."""

@@ -42,7 +42,6 @@ from __future__ import annotations
 
 import itertools
 import json
-import os
 import threading
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -95,12 +94,11 @@ from clussvc.state.resources.checkpoints import FORMER_TOPIC, PATHS_TOPIC
 from clussvc.system import archives, codec
 from clussvc.system.net.link_timers import link_timer_facts
 from clussvc.system.process.installation import releases
-from clussvc.system.process.procfs import stat_fields
 from clussvc.system.service_log.reading import read_log
 from clussvc.system.storage.mounts import mount_problems
 from clussvc.system.storage.multipath.gate import path_problems
 from clussvc.system.storage.reserved_disks import reports_reservations
-from clussvc.system.syscalls import boottime_s, wall_ms
+from clussvc.system.syscalls import wall_ms
 
 CONCURRENT_MAX: Final = 4
 """Maximum number of queries that a node answers at once. It sends queries to four times as many nodes at once."""
@@ -405,12 +403,3 @@ def _is_running(resource: Resource) -> bool:
     has_failed = resource.detail and not reports_waiting(resource.detail)
     failing = has_failed or any(not each.recovered for each in resource.failures)
     return resource.state is ResourceState.ONLINE or (resource.state.pending and not failing)
-
-
-def machine_up_ms() -> int:
-    """Return the time since process 1 started, which is also correct in a container."""
-    try:
-        ticks = int(stat_fields(1)[19])
-    except OSError:
-        ticks = 0
-    return round(1000 * (boottime_s() - ticks / os.sysconf("SC_CLK_TCK")))

@@ -16,9 +16,10 @@ from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_type, is_built_in_name
-from clussvc.plugin.sdk.probing import can_probe, run_probes
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import built_in_type, is_built_in_name
 from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.service.resource_types.probing import can_probe, run_probes
 from clussvc.service.resource_types.second_copies import CopyDetector, SecondCopyWatch
 from clussvc.setup.leftovers import update_guards
 from clussvc.setup.node_config import NodeConfig

@@ -25,21 +25,14 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.security.redaction import Redactor
-from clussvc.plugin.sdk.catalogue import (
-    BrokenType,
-    PackageType,
-    TypeCatalogue,
-    built_in_declarations,
-    built_in_type,
-    is_built_in_name,
-    package_points,
-)
+from clussvc.plugin.sdk.catalogue import BrokenType, PackageType, TypeCatalogue, package_points
 from clussvc.plugin.sdk.hook_runner import run_hook
-from clussvc.plugin.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.plugin.sdk.validation import code_of, suspension_summary
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.config_check import ConfigCheck, has_checker, timeout_of
+from clussvc.resources.catalogue import built_in_declarations, built_in_type, is_built_in_name
 from clussvc.service.resource_types.packages import Inventory, Packages, Stamp, installation_stamp
+from clussvc.service.resource_types.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.setup.leftovers import guard_request
 from clussvc.state.hooks.calls import Answer, HookCall, NoAnswer, visible_part
 from clussvc.state.resources.known_types import type_of

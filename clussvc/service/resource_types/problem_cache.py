@@ -10,7 +10,8 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import index_of
 from clussvc.model.problems import Problem
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, defines, is_built_in_name
+from clussvc.plugin.sdk.catalogue import TypeCatalogue, defines
+from clussvc.resources.catalogue import is_built_in_name
 from clussvc.service.resource_types.package_check import package_problems
 from clussvc.service.resource_types.packages import Packages, Stamp
 from clussvc.state.hooks.calls import CallHook, visible_part

@@ -13,9 +13,10 @@ from dataclasses import dataclass, replace
 from os import urandom
 from typing import Final
 
-from clussvc.admin.access import Clock, ClusterAccess
+from clussvc.admin.access import ClusterAccess
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
+from clussvc.model.ports.clock import Clock
 from clussvc.model.records import Author, Record
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import format_time

@@ -13,6 +13,7 @@ from clussvc.core.events import FenceFinished, UnfenceFinished
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.ports import fence_agents
 from clussvc.model.states import ResourceState
 from clussvc.monitor.fencing import agents
 from clussvc.quorum.membership.fencing import REASON_LENGTH_MAX, FenceOrder, agent_parameters, level_name
@@ -49,7 +50,7 @@ class FencingManager:
         self._record = record
         self._last_failure: dict[str, str] = {}
         self._defect = defect
-        self._known: dict[str, agents.AgentMetadata] = {}
+        self._known: dict[str, fence_agents.AgentMetadata] = {}
         """The metadata of each agent that has provided it."""
 
     def fence_node(self, order: FenceOrder, node: str) -> None:
@@ -220,7 +221,7 @@ class FencingManager:
         if device.agent in self._known and self._known[device.agent].leaves_running:
             self._wait_until_silent(device, node, end_s)
 
-    def _metadata(self, agent: str) -> agents.AgentMetadata | None:
+    def _metadata(self, agent: str) -> fence_agents.AgentMetadata | None:
         """Return an agent's metadata, or None if it cannot be read now."""
         if agent not in self._known:
             with contextlib.suppress(ClusterError):

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.admin.access import Clock
 from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
+from clussvc.model.ports.clock import Clock
 from clussvc.monitor.failsafe.fence_record import last_self_fence
 from clussvc.service.workers.health_probe import FILE_NAMES, WRITE_INTERVAL_S
 

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.system.syscalls import boottime_s
+
 _STATES: Final = {b"R": "runnable", b"S": "sleeping", b"D": "in uninterruptible sleep", b"T": "stopped", b"Z": "dead"}
 _PF_EXITING: Final = 0x4
 # Positions in the result of stat_fields.
@@ -127,3 +129,12 @@ def run_delay_s(pid: int) -> float:
         return int(Path(f"/proc/{pid}/schedstat").read_bytes().split()[1]) / 1e9
     except OSError:
         return 0.0
+
+
+def machine_up_ms() -> int:
+    """Return the time since process 1 started, which is also correct in a container."""
+    try:
+        ticks = int(stat_fields(1)[19])
+    except OSError:
+        ticks = 0
+    return round(1000 * (boottime_s() - ticks / os.sysconf("SC_CLK_TCK")))

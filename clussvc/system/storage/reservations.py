@@ -12,8 +12,8 @@ import struct
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.admin.access import Registrants
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.protocols import nvme, scsi, scsi_generic
 from clussvc.system.storage.protocols.scsi_generic import COMMAND_TIMEOUT_MS, Ioctl, ioctl_status
 from clussvc.system.storage.retries import Retries
@@ -75,7 +75,7 @@ class NvmeCommand(ctypes.Structure):
 
 class Reservations:
     """The reservations of one open disk. The methods behave and raise like those of
-    :class:`clussvc.admin.access.QuorumDevice`.
+    :class:`clussvc.model.ports.devices.QuorumDevice`.
     """
 
     def __init__(

@@ -20,8 +20,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.admin.access import Registrants
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.multipath import maps
 from clussvc.system.storage.multipath.paths import paths_of, read_registrants
 from clussvc.system.storage.reservations import Reservations

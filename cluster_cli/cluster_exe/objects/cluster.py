@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from clussvc.plugin.commands import kinds
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import COMMON, HOLD, NODES, WAIT, WHAT_IF, hold, secret_options, status

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from clussvc.plugin.commands import kinds
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import HELP, REASON

@@ -13,13 +13,14 @@ from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import FILE, TEXT, Choice, Word
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session
 from clussvc.system.files import write_atomically
 from cluster_cli.commands import common
+from cluster_cli.output import render
 
 _NAME: Final = argument("name", TEXT)
 
@@ -67,7 +68,7 @@ def list_certificates(session: Session, name: str | None) -> Screen:
 def revoke_certificate(session: Session, name: str, key: str | None) -> Screen:
     """Revoke all certificates with a name, or the one with that key."""
     session.change(api.upkeep.revoke(name, key or ""))
-    return common.done("The revocation is in effect.")
+    return outcomes.done("The revocation is in effect.")
 
 
 @change("certificate rotate-keys")
@@ -83,7 +84,7 @@ def rotate_keys(session: Session) -> Screen:
         f"Certificates that stay valid ('cluster certificate list'): {', '.join(reply['kept']) or 'none'}.",
         "All other certificates and all join tokens become invalid. Make a new backup afterwards.",
     ]
-    return common.done("\n".join(lines), reply)
+    return outcomes.done("\n".join(lines), reply)
 
 
 @query("console")

@@ -8,10 +8,10 @@ from typing import Any
 
 from clussvc import api
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands import outcomes
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session
 from clussvc.system.files import write_atomically
-from cluster_cli.commands import common
 
 
 def passphrase_in(source: str | None, *, confirm: bool = False) -> str | None:
@@ -46,7 +46,7 @@ def write(session: Session, file: str, source: str | None, *, unencrypted: bool)
     elif path.suffix == ".age":
         session.note(f"{path} is not encrypted, despite its name.")
     write_atomically(path, content, mode=0o600)
-    return common.done(text, {"file": str(path), "encrypted": passphrase is not None})
+    return outcomes.done(text, {"file": str(path), "encrypted": passphrase is not None})
 
 
 def _refuse_overwriting(path: Path, source: str) -> None:

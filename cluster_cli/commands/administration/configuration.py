@@ -13,14 +13,16 @@ from clussvc.api.engine import waits
 from clussvc.api.requests import Change, Start
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import FILE, GROUP, NODE, TIME, Word
-from clussvc.plugin.commands.output import impact, render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import impact
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import STATUS_CANCELLED, STATUS_PENDING, CommandFailed, Session, UsageError
-from cluster_cli import commands
+from cluster_cli import commands, streams
 from cluster_cli.commands import common, properties, yaml_file
 from cluster_cli.inputs import history_time
+from cluster_cli.output import render
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
@@ -171,7 +173,7 @@ def recover(session: Session, file: str, source: str | None) -> Screen:
     named = [f"--cluster={session.target}"] if session.target else []
     if source:
         named.append(f"--passphrase-file={source}")
-    return common.done("\n".join(common.service_program(["recover", file, *named], quiet=True)))
+    return outcomes.done("\n".join(common.service_program(["recover", file, *named], quiet=True)))
 
 
 def names_file(text: str) -> bool:
@@ -292,12 +294,12 @@ def _make_changes(
     risks = [*map(Risk.from_plain, found["impact"].get("risks", ()))]
     # A script needs no confirmation for a harmless undo, just as it needed none for the change itself.
     harmless = undoes and not found["impact"]["risky"] and not found["impact"]["deletes"]
-    confirmed = session.confirmed or not session.asks or (harmless and not impact.at_terminal())
+    confirmed = session.confirmed or not session.asks or (harmless and not streams.at_terminal())
     if not confirmed:
         # One question covers the difference and its impact.
         shown = preview.paragraphs([text], impact.sections(found["impact"]) if "impact" in found else [])
-        session.progress(f"{render.printable(shown)}\n")
-        if session.json or not (impact.at_terminal() and impact.ask("Make this change?")):
+        session.progress(f"{printable(shown)}\n")
+        if session.json or not (streams.at_terminal() and streams.ask("Make this change?")):
             texts = impact.cut([risk.text for risk in risks]) if session.json else []
             message = " ".join([*texts, "Nothing was changed. Add /yes to make this change."])
             raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
@@ -312,7 +314,7 @@ def _make_changes(
         return screen
     session.busy("Waiting for the groups to come online...")
     outcome = waits.wait_for(session.cluster, "group online", started, session.timeout_s)
-    return common.after_start(session, started, common.with_outcome(*outcome, screen))
+    return common.after_start(session, started, outcomes.with_outcome(*outcome, screen))
 
 
 def _started_groups(difference: Mapping[str, Any]) -> list[str]:

@@ -8,12 +8,12 @@ from typing import Final
 from clussvc import api
 from clussvc.api.token import DEFAULT_VALID_S
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import GROUP, TEXT, Amount, Choice
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
-from cluster_cli.commands import common
+from cluster_cli.output import render
 
 _NAME: Final = argument("name", TEXT)
 
@@ -42,14 +42,14 @@ def status(session: Session) -> Screen:
 def enable(session: Session) -> Screen:
     """Serve the HTTP API on every node, on the console's port."""
     session.change(api.http_api.enable())
-    return common.done("The HTTP API is enabled; 'cluster api status' shows its URLs.")
+    return outcomes.done("The HTTP API is enabled; 'cluster api status' shows its URLs.")
 
 
 @change("api disable")
 def disable(session: Session) -> Screen:
     """Stop serving the HTTP API. Tokens are kept."""
     session.change(api.http_api.disable())
-    return common.done("The HTTP API is disabled.")
+    return outcomes.done("The HTTP API is disabled.")
 
 
 @query("token list")
@@ -88,4 +88,4 @@ def create_token(
 def revoke_token(session: Session, name: str) -> Screen:
     """Revoke a token, which also ends its event streams."""
     session.change(api.token.revoke(name))
-    return common.done(f"Token {name} is revoked.")
+    return outcomes.done(f"Token {name} is revoked.")

@@ -24,7 +24,7 @@ from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import CHANGES_AT_ONCE, CommandFailed, Session
 from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination

@@ -8,10 +8,11 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
+from clussvc.plugin.commands import secret_values
 from clussvc.plugin.commands.declaration import argument, change, query
 from clussvc.plugin.commands.kinds import PROPERTY
-from clussvc.plugin.commands.output import render, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import properties
 
@@ -24,13 +25,13 @@ NOT_DELIVERED: Final = 31
 def show(session: Session) -> Screen:
     """Show the notification settings."""
     rows = [row for row in properties.Properties(session, "cluster").rows() if _has_prefix(row["name"])]
-    table = terminal.table(("PROPERTY", "VALUE"), [(row["name"], row["text"]) for row in rows], session.paint)
+    table = layout.table(("PROPERTY", "VALUE"), [(row["name"], row["text"]) for row in rows], session.paint)
     return Screen(text="\n".join(table) if rows else "No notifications are configured.", data=rows)
 
 
 @change("notification set")
 @properties.SETTINGS
-@properties.SECRET_FILE
+@secret_values.SECRET_FILE
 def set_(session: Session, settings: Sequence[Assigned], secret_files: Sequence[str]) -> Screen:
     """Set notification settings, such as Mail=ops@example.com.
 
@@ -60,7 +61,7 @@ def send_test(session: Session) -> Screen:
         lines.append(
             f"  {channel['setting']:<14} {'delivered' if channel['delivered'] else 'failed: ' + channel['error']}"
         )
-    screen = Screen(text=render.printable("\n".join(lines)), data=reply)
+    screen = Screen(text=printable("\n".join(lines)), data=reply)
     if failed := [channel["setting"] for channel in reply["channels"] if not channel["delivered"]]:
         return replace(screen, status=NOT_DELIVERED, failure=f"The test notification failed for {', '.join(failed)}.")
     return screen

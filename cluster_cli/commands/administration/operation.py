@@ -2,144 +2,29 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.operations import client
-from clussvc.api.requests import Change, Start
-from clussvc.model.errors import ClusterError
 from clussvc.model.operations import SUPERSEDED
-from clussvc.model.security.risks import ALL
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import preview
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import SECONDS, Number
-from clussvc.plugin.commands.output import render, tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.operations import outcome_of, step_name
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session
+from cluster_cli.output import render
 
 if TYPE_CHECKING:
-    from clussvc.api.results.operations import OperationPreview, OperationRow
+    from clussvc.api.results.operations import OperationRow
 
-Until = Callable[["OperationRow"], bool]
-"""Tells whether the command may stop following a running operation."""
 
 ABANDON_ATTEMPTS: Final = 20
 _NUMBER: Final = argument("number", Number("operation", 1))
-
-
-def perform(session: Session, start: Start, finished: Callable[[OperationRow], Screen]) -> Screen:
-    """Preview an operation, have its risks confirmed, and run it. ``finished`` shows one that has succeeded."""
-    if session.whatif or ALL not in session.accepted:
-        planned = plan_of(session, start)
-        if session.whatif:
-            return _preview(session, planned)
-        for warning in planned["warnings"]:
-            session.print_warning(f"Warning: {warning}")
-    return run(session, start, finished)
-
-
-def run(session: Session, start: Start, finished: Callable[[OperationRow], Screen]) -> Screen:
-    """Like :func:`perform`, for an operation that the command has previewed and confirmed itself."""
-    return _outcome(follow(session, start, session.limit_s()), finished)
-
-
-def complete(
-    session: Session, start: Start, *, limit_s: float | None = None, in_client: bool = False, until: Until | None = None
-) -> OperationRow:
-    """Run an operation that the command has previewed and confirmed itself. Raises CommandFailed unless it succeeds."""
-    session.sent.append(Change(*start))
-    row = follow(session, start, limit_s, in_client=in_client, until=until)
-    _require_no_error(row)
-    return row
-
-
-def plan_of(session: Session, start: Start) -> OperationPreview:
-    """Return what an operation would do, and collect the consent for its risks. It is refused if its start would be."""
-    planned = client.preview(session.client, start)
-    if not planned["details"].get("problems"):
-        session.accept_risks(client.risks_of(planned))
-    return planned
-
-
-def follow(
-    session: Session, start: Start, limit_s: float | None, *, in_client: bool = False, until: Until | None = None
-) -> OperationRow:
-    """Start an operation, show its progress, and return its row, even if it has failed."""
-    session.begin_change()
-    latest: list[OperationRow] = []
-
-    def started(row: OperationRow) -> None:
-        latest.append(row)
-        if not row["ended"]:
-            session.operation_runs(row["number"])
-
-    def is_enough(row: OperationRow) -> bool:
-        latest[:] = [row]
-        return until is not None and until(row)
-
-    def perform_start() -> OperationRow:
-        return client.perform(
-            session.client,
-            start,
-            reason=session.reason,
-            accept=session.accepted,
-            request_id=session.request,
-            limit_s=limit_s,
-            in_client=in_client,
-            show=session.progress,
-            started=started,
-            until=is_enough,
-        )
-
-    with _left_running(session, latest):
-        return session.with_consent(perform_start)
-
-
-def _preview(session: Session, planned: OperationPreview) -> Screen:
-    for note in (*planned["notes"], *planned["warnings"]):
-        session.note(note)
-    session.change_many([Change(*change) for change in planned["changes"]])
-    lines = [f"The {planned['description']} would have these steps: {', '.join(map(_step_name, planned['steps']))}."]
-    text = "\n".join([*lines, *(f"Warning: {risk}" for risk in planned["risks"]), "Nothing was changed."])
-    return Screen(text=text, data={**planned, **planned["details"], "done": text})
-
-
-@contextlib.contextmanager
-def _left_running(session: Session, rows: Sequence[OperationRow]) -> Iterator[None]:
-    """Tell the user how to get back to an operation if the command loses sight of it."""
-    try:
-        yield
-    except (KeyboardInterrupt, ClusterError, CommandRefused):
-        for row in rows:
-            session.request = ""  # The start is known to have taken effect.
-            session.print_warning(f"\n{how_to_continue(row)}")
-        raise
-
-
-def how_to_continue(row: OperationRow) -> str:
-    """Return the commands for an operation that is still running."""
-    number = row["number"]
-    cancel_ = f", or cancel it with 'cluster operation cancel {number}'" if row["can_cancel"] else ""
-    return f"Operation {number} continues in the cluster. Follow it with 'cluster operation wait {number}'{cancel_}."
-
-
-def _outcome(row: OperationRow, finished: Callable[[OperationRow], Screen]) -> Screen:
-    if not row["ended"]:
-        started = f"The {row['description']} runs as operation {row['number']}."
-        return Screen(text=started, data=row, status=STATUS_PENDING, failure=how_to_continue(row))
-    _require_no_error(row)
-    return finished(row)
-
-
-def _require_no_error(row: OperationRow) -> None:
-    if row["error"] is not None:
-        message = f"{row['error']['message']} {row['left_behind']}".strip()
-        raise CommandFailed(row["error"]["status"], message, row["error"]["code"])
 
 
 @query("operation list")
@@ -157,16 +42,12 @@ def list_(session: Session) -> Screen:
         )
         for row in rows
     ]
-    lines = terminal.table(("NUMBER", "STATUS", "STEPS", "STARTED (UTC)", "BY", "OPERATION"), cells, session.paint)
+    lines = layout.table(("NUMBER", "STATUS", "STEPS", "STARTED (UTC)", "BY", "OPERATION"), cells, session.paint)
     return Screen(text="\n".join(lines) if rows else "There are no operations.", data=rows)
 
 
 def _steps(row: OperationRow) -> str:
     return f"{row['steps_done']}/{len(row['steps'])}"
-
-
-def _step_name(step: str) -> str:
-    return " ".join("WAL" if word == "wal" else word for word in step.split("_"))
 
 
 @query("operation show")
@@ -177,7 +58,7 @@ def show(session: Session, number: int) -> Screen:
 
 
 def _details(session: Session, row: OperationRow) -> Screen:
-    remaining = [_step_name(step) for step in row["steps"][row["steps_done"] :]]
+    remaining = [step_name(step) for step in row["steps"][row["steps_done"] :]]
     progress_ms = row["last_progress_ms"]
     facts = [
         ("Operation", f"{row['number']}: {row['description']}"),
@@ -194,8 +75,8 @@ def _details(session: Session, row: OperationRow) -> Screen:
         ("Error", row["error"] and row["error"]["message"]),
         ("Remedy", row["left_behind"]),
     ]
-    progress = ["", "Progress:", *(f"  {terminal.cell(line)}" for line in row["lines"])] if row["lines"] else []
-    return Screen(text="\n".join([*tables.facts(facts, session.paint), *progress]), data=row)
+    progress = ["", "Progress:", *(f"  {layout.cell(line)}" for line in row["lines"])] if row["lines"] else []
+    return Screen(text="\n".join([*layout.facts(facts, session.paint), *progress]), data=row)
 
 
 @query("operation wait")
@@ -206,7 +87,7 @@ def wait(session: Session, number: int, timeout_s: int | None) -> Screen:
     session.require_terminal()
     row = session.call(api.operation.show(number))
     row = client.follow(session.client, row, limit_s=timeout_s or session.limit_s(), show=session.progress)
-    return _outcome(row, lambda _: Screen(text=f"The {row['description']} has succeeded.", data=row))
+    return outcome_of(row, lambda _: Screen(text=f"The {row['description']} has succeeded.", data=row))
 
 
 @change("operation cancel", local=True)
@@ -261,5 +142,5 @@ def abandon(session: Session, number: int) -> Screen:
     row = session.call(api.operation.show(number))
     if " ".join(leftovers) != row["left_behind"]:  # It has advanced meanwhile.
         leftovers = [row["left_behind"]]
-    lines = [f"Operation {number} was abandoned.", *map(terminal.cell, leftovers)]
+    lines = [f"Operation {number} was abandoned.", *map(layout.cell, leftovers)]
     return Screen(text="\n".join(lines), data={**row, "leftovers": leftovers})

@@ -12,10 +12,12 @@ from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.plugin.commands.declaration import argument, query
 from clussvc.plugin.commands.kinds import GROUP
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Column, Screen, Table
+from clussvc.plugin.commands.output import screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli.commands.diagnosis import events
+from cluster_cli.output import render
+from cluster_cli.output.render import Column, Table
 
 FIGURES: Final = ("Available", "Unplanned", "Planned", "Outages", "Longest", "Observed")
 TABLE: Final = Table(
@@ -41,7 +43,7 @@ def show(session: Session, group: str | None, since_ms: int | None, until_ms: in
     lines = list(TABLE.lines(map(_row, data["groups"])))
     if data["until_ms"] == data.get("at_ms") and (down := [each for each in data["groups"] if each["down_now"]]):
         state = "Down now, unless other nodes have quorum" if down[0]["unconfirmed_ms"] else "Down now"
-        lines += ["", render.printable(f"{state}: {', '.join(each['name'] for each in down)}")]
+        lines += ["", screen.printable(f"{state}: {', '.join(each['name'] for each in down)}")]
     return Screen(text=render.titled(title, lines), data=data)
 
 

@@ -15,9 +15,10 @@ from clussvc.model.records import Selection
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.declaration import flag, option, query, together
 from clussvc.plugin.commands.kinds import TIME, Number, Word
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
+from cluster_cli.output import render
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Events, PolledEvents
@@ -119,7 +120,7 @@ def _lines(session: Session, events: Iterable[Mapping[str, Any]]) -> Iterator[st
 
 def _numbered_line(event: Mapping[str, Any]) -> str:
     """Format an event with its number, and the values of common properties with their units."""
-    line = render.printable(event["message"]).replace("\n", " ")
+    line = screen.printable(event["message"]).replace("\n", " ")
     for changed in event.get("changes", ()):
         name, old, new = changed["name"], changed["old"], changed["new"]
         shown = f"{name} from {units.in_difference(name, old)} to {units.in_difference(name, new)}"

@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.declaration import argument, flag, option, query
 from clussvc.plugin.commands.kinds import NODE, TEXT, Amount, Word
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.preview import describe_consequences, expected_outages, paragraphs
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli.commands import common

@@ -22,14 +22,15 @@ from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from clussvc.model.service_log.tracing import COMPONENTS
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
 from clussvc.plugin.commands.kinds import FILE, NODE, SECONDS, Amount, Choice, Word
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
-from cluster_cli.commands import common
 from cluster_cli.commands.diagnosis import validate
+from cluster_cli.output import render
 
 SHOWN_MINUTES: Final = 10
 SIZE_MB_MAX: Final = 1_024
@@ -152,7 +153,7 @@ def _format_log(lines: Iterable[LogLine], *, local: bool) -> str:
         at = datetime.fromtimestamp(line.at_ms / 1000, UTC).astimezone(None if local else UTC)
         reply = line.fields.get("message") if "cursor" in line.fields else line.rest
         head = f"{at.isoformat(' ', 'milliseconds')} {line.node} {LEVELS.get(line.level, 'ERR'):<4} [{line.event}]"
-        return render.printable(f"{head} {reply}".replace("\n", "\\n")) + "\n"
+        return screen.printable(f"{head} {reply}".replace("\n", "\\n")) + "\n"
 
     return "".join(map(written, lines))
 
@@ -238,4 +239,4 @@ def set_(session: Session, level: str | None, size: int | None, trace: Sequence[
     }
     given = [assigned(f"ClusterLog{name}", value) for name, value in values.items() if value]
     session.change(api.cluster.set_private(given, []))
-    return common.done("The log settings were changed on all nodes.")
+    return outcomes.done("The log settings were changed on all nodes.")

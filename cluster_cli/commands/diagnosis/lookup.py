@@ -11,8 +11,8 @@ from clussvc.model.service_log import event_names
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.declaration import argument, query
 from clussvc.plugin.commands.kinds import TEXT
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session
 from cluster_cli import exit_codes
 
@@ -38,7 +38,7 @@ def lookup(session: Session, pattern: str | None) -> Screen:
     if not entries:
         message = f"No problem code, event or exit code matches {pattern!r}; 'cluster lookup' lists them all."
         raise CommandFailed(Win32.NOT_FOUND, message, "code-not-found")
-    lines = terminal.table(("KIND", "NAME", "NUMBER", "MEANING"), [_cells(entry) for entry in entries], session.paint)
+    lines = layout.table(("KIND", "NAME", "NUMBER", "MEANING"), [_cells(entry) for entry in entries], session.paint)
     return Screen(text="\n".join(lines), data=[entry._asdict() for entry in entries])
 
 

@@ -11,9 +11,10 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.errors import ClusterError
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
+from cluster_cli.output import render
 
 FOLLOW_LINES: Final = 20
 """With how many old lines --follow begins by default."""
@@ -112,7 +113,7 @@ def _print(session: Session, lines: Iterable[Line]) -> bool:
 def _format(line: Line) -> str:
     kind = ":" if line["kind"] == "output" else f" [{line['kind']}]"
     text = line["text"].expandtabs()
-    return render.printable(f"{render.utc(line['at_ms'])} {line['node']} {line['resource']}{kind} {text}")
+    return screen.printable(f"{render.utc(line['at_ms'])} {line['node']} {line['resource']}{kind} {text}")
 
 
 def _pause() -> None:

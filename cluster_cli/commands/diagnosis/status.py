@@ -10,10 +10,9 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.plugin.commands.declaration import argument, flag, query
 from clussvc.plugin.commands.kinds import GROUP
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session, UsageError
-from cluster_cli.output import overview
+from cluster_cli.output import overview, terminal
 
 FULL_LINES_MAX: Final = 5_000
 """How many groups and problems ``--full`` requests."""

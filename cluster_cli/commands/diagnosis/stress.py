@@ -20,9 +20,9 @@ from clussvc.api.engine.waits import online_dependents
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.declaration import argument, change, option
 from clussvc.plugin.commands.kinds import GROUP, SECONDS
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
+from cluster_cli.output import render
 
 STEP_TIMEOUT_S: Final = 300
 

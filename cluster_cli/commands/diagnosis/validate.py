@@ -14,7 +14,7 @@ from clussvc.model.service_log.lines import format_time
 from clussvc.plugin.commands.declaration import argument, option, query
 from clussvc.plugin.commands.kinds import FILE, GROUP, TIME, Word
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.inputs import documents
 from cluster_cli.output import drawings

@@ -7,12 +7,13 @@ from typing import Final
 from clussvc import api
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.cluster_address import NAME_RESOURCE
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import TEXT, Word
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import common
+from cluster_cli.output import render
 
 ONLINE_WITHIN_S: Final = 60.0
 
@@ -21,7 +22,7 @@ ONLINE_WITHIN_S: Final = 60.0
 def show(session: Session) -> Screen:
     """Show the cluster's address and network name, and the node that has them."""
     hosts = session.call(api.cluster.address())
-    group = common.single(session.call(api.group.status(hosts["group"])))
+    group = outcomes.single(session.call(api.group.status(hosts["group"])))
     data = {**hosts, "node": group["node"], "state": group["state"]}
     if not hosts["addresses"]:
         session.advise(Message("To add one, run: {command}", command=Suggestion("address set", "ADDRESS/PREFIX")))
@@ -43,11 +44,11 @@ def set_(session: Session, address: str, interface: str | None, name: str | None
     """Add or change the cluster's address and network name, and wait until they are online."""
     session.change(api.cluster.set_address(address, interface or "", name or ""))
     outcome = common.wait_for_outcome(session, "resource online", NAME_RESOURCE, session.limit_s(ONLINE_WITHIN_S))
-    return common.with_outcome(*outcome, show(session))
+    return outcomes.with_outcome(*outcome, show(session))
 
 
 @change("address remove")
 def remove(session: Session) -> Screen:
     """Remove the cluster's address and network name. The nodes still answer at their own."""
     session.change(api.cluster.remove_address())
-    return common.done("The cluster now has no address of its own.")
+    return outcomes.done("The cluster now has no address of its own.")

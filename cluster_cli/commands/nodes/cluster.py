@@ -10,12 +10,12 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, query
 from clussvc.plugin.commands.kinds import TEXT
-from clussvc.plugin.commands.output import render
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session
-from cluster_cli.commands import common
+from cluster_cli.output import render
 
 NOT_FOUND: Final = 1168
 
@@ -90,8 +90,8 @@ def finish_upgrade(session: Session) -> Screen:
     if data["level"] < data["level_max"]:
         session.change(api.cluster.upgrade())
         data = session.call(api.cluster.version())
-        return common.done(f"The cluster is now at functional level {data['level']}.")
-    return common.done(f"The cluster is already at functional level {data['level']}, the highest of this release.")
+        return outcomes.done(f"The cluster is now at functional level {data['level']}.")
+    return outcomes.done(f"The cluster is already at functional level {data['level']}, the highest of this release.")
 
 
 @query("clusters")
@@ -119,7 +119,7 @@ def reachable(session: Session) -> Screen:
 def rename(session: Session, new_name: str) -> Screen:
     """Rename the cluster."""
     session.change(api.cluster.rename(new_name))
-    return common.done(f"The cluster is now called '{new_name}'.")
+    return outcomes.done(f"The cluster is now called '{new_name}'.")
 
 
 @query("outcome")
@@ -135,4 +135,4 @@ def outcome(session: Session, request: str) -> Screen:
         raise CommandFailed(NOT_FOUND, message, "not-known")
     if refusal := reply["refusal"]:
         raise CommandFailed(refusal["status"], refusal["message"], refusal["code"])
-    return common.done("The change was made.")
+    return outcomes.done("The change was made.")

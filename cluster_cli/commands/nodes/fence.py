@@ -9,14 +9,15 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands import outcomes, secret_values
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import DEVICE, NODE, Word
-from clussvc.plugin.commands.output import tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.secret_values import Values
 from clussvc.plugin.commands.session import CommandFailed, Session
 from cluster_cli.commands import common, properties
+from cluster_cli.output import tables
 
 _NAME: Final = argument("device", DEVICE)
 
@@ -110,7 +111,7 @@ def agents(session: Session, agent: str | None) -> Screen:
     described = session.call(api.fence.agent(agent))
     rows = [(one["name"], "yes" if one["required"] else "no", one["doc"]) for one in described["parameters"]]
     return Screen(
-        text="\n".join(terminal.table(("PARAMETER", "REQUIRED", "DESCRIPTION"), rows, session.paint)), data=described
+        text="\n".join(layout.table(("PARAMETER", "REQUIRED", "DESCRIPTION"), rows, session.paint)), data=described
     )
 
 
@@ -130,7 +131,7 @@ def test(session: Session, device: str) -> Screen:
 def _devices(
     session: Session, name: str | None, node: str | None = None, agent: str | None = None
 ) -> Sequence[Mapping[str, Any]]:
-    node = node and common.single(session.call(api.node.status(node)))["name"]
+    node = node and outcomes.single(session.call(api.node.status(node)))["name"]
     devices = [
         one
         for one in session.call(api.fence.status(name))

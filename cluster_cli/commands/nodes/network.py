@@ -8,10 +8,11 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import NETWORK, NODE, TEXT
-from clussvc.plugin.commands.output import tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli.commands import common, properties
+from cluster_cli.output import tables
 
 _NAME: Final = argument("network", NETWORK)
 
@@ -39,7 +40,7 @@ def show(session: Session, network: str) -> Screen:
     """Show a network with the interfaces of the nodes."""
     (row,), attached = status(session, network).data, interfaces_on(session, network)
     subnets = row["subnets"] if row.get("subnets", [])[1:] else []
-    facts = tables.facts([("Network", row["name"]), ("State", row["state"]), ("Subnets", subnets)], session.paint)
+    facts = layout.facts([("Network", row["name"]), ("State", row["state"]), ("Subnets", subnets)], session.paint)
     return Screen(text="\n".join([*facts, "", attached.text]), data={**row, "interfaces": attached.data})
 
 

@@ -19,16 +19,18 @@ from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import NODE, SECONDS, TEXT, Choice, Word
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output import render, tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError, WaitState
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.nodes import recovery
 from cluster_cli.commands.services import moving
+from cluster_cli.output import render, tables
 
 if TYPE_CHECKING:
     from clussvc.setup.node_config import NodeConfig
@@ -71,7 +73,7 @@ def show(session: Session, node: str) -> Screen:
     ]
     sections = (("netinterface", interfaces), ("capacity", capacity), ("group", groups))
     parts = [tables.of(session, kind, rows) for kind, rows in sections if rows]
-    text = "\n\n".join(["\n".join(tables.facts(facts, session.paint)), *parts])
+    text = "\n\n".join(["\n".join(layout.facts(facts, session.paint)), *parts])
     return Screen(text=text, data={**row, "interfaces": interfaces, "capacity": capacity, "groups": groups})
 
 
@@ -118,7 +120,7 @@ def evict(session: Session, node: str | None) -> Screen:
     name = name_or_local(session, node)
     session.progress(f"Evicting node '{name}'...")
     session.change(api.node.evict(name))
-    return common.done(f"Node '{name}' will leave the cluster as soon as the nodes that are up agree.")
+    return outcomes.done(f"Node '{name}' will leave the cluster as soon as the nodes that are up agree.")
 
 
 @change("node replace")
@@ -129,11 +131,11 @@ def replace_(session: Session, node: str, valid_for: int | None) -> Screen:
 
     This evicts the old machine, and prints the command with which the new one joins.
     """
-    name = common.single(session.call(api.node.status(node)))["name"]
+    name = outcomes.single(session.call(api.node.status(node)))["name"]
     session.change(api.node.replace(name))
     progress, reason = common.wait_for_outcome(session, "node evict", name, session.limit_s(EVICTION_S))
     if progress is not WaitState.DONE:
-        return common.with_outcome(progress, reason, common.done("No join token was issued; repeat this command."))
+        return outcomes.with_outcome(progress, reason, outcomes.done("No join token was issued; repeat this command."))
     return commands.setup.join_tokens(session, [name], valid_for)
 
 
@@ -167,7 +169,7 @@ def drain(session: Session, node: str | None) -> Screen:
     else:
         session.change(api.node.drain(name))
     outcome = _drain_outcome(session, name, plan, session.timeout_s) if session.waits else (WaitState.DONE, "")
-    screen = common.with_outcome(*outcome, common.table(session, "node", name))
+    screen = outcomes.with_outcome(*outcome, common.table(session, "node", name))
     if not session.linux or session.json or not plan["moves"]:
         return screen
     if not session.waits or session.timeout_s == 0:
@@ -189,7 +191,7 @@ def _drain_outcome(
         progress, reason = moving.wait_until_online(session, plan["moves"], left_s)
     if progress is not WaitState.DONE:
         return progress, reason
-    source = common.single(session.call(api.node.status(name)))["name"]
+    source = outcomes.single(session.call(api.node.status(name)))["name"]
     rows = waits.rows_of(session.cluster, plan["moves"]) if plan["moves"] else []
     problems = [
         *(
@@ -227,7 +229,7 @@ def stop(session: Session, node: str | None) -> Screen:
     else:
         session.change(api.node.stop(name))
     if not session.waits:
-        return common.done(f"Node '{name}' is moving its groups away and will then stop its cluster service.")
+        return outcomes.done(f"Node '{name}' is moving its groups away and will then stop its cluster service.")
     mine = name.casefold() == local.casefold()
 
     try:
@@ -237,7 +239,7 @@ def stop(session: Session, node: str | None) -> Screen:
             raise
         progress, reason = WaitState.DONE, ""  # The service that we were connected to is the one that stopped.
     outcome = "has stopped" if progress is WaitState.DONE else "is stopping"
-    return common.with_outcome(progress, reason, common.done(f"The cluster service on node '{name}' {outcome}."))
+    return outcomes.with_outcome(progress, reason, outcomes.done(f"The cluster service on node '{name}' {outcome}."))
 
 
 @change("node restart")
@@ -246,7 +248,7 @@ def restart(session: Session, node: str | None) -> Screen:
     """Restart the cluster service while its resources keep running."""
     name = name_or_local(session, node)
     done = f"The cluster service on node '{name}' has restarted; its resources kept running."
-    return commands.operation.perform(session, api.node.restart_service(name), lambda _: common.done(done))
+    return commands.operation.perform(session, api.node.restart_service(name), lambda _: outcomes.done(done))
 
 
 @change("node start", local=True)
@@ -275,12 +277,12 @@ def start(session: Session, node: str | None, **options: str | bool | None) -> S
     forces_alone = options["force_quorum"] and not remarks
     needs_more_commands = options["reset_quorum_log"] or (options["force_quorum"] and remarks)
     if stays_out or (needs_more_commands and session.waits_by_default) or not (session.waits or forces_alone):
-        return common.done(" ".join(["The cluster service was started.", *remarks]))
+        return outcomes.done(" ".join(["The cluster service was started.", *remarks]))
     limit_s = session.bounded_limit_s(START_S)
     session.busy("Waiting for this node to be a member...")
     progress, reason = common.poll_for_outcome(session, lambda: recovery.membership(session), limit_s)
-    screen = common.table(session, "node", None) if progress is WaitState.DONE else common.done(" ".join(remarks))
-    return common.with_outcome(progress, reason, screen)
+    screen = common.table(session, "node", None) if progress is WaitState.DONE else outcomes.done(" ".join(remarks))
+    return outcomes.with_outcome(progress, reason, screen)
 
 
 def _switch(name: str, value: object) -> str:
@@ -342,7 +344,7 @@ def _forced_nodes(session: Session, listed: str, running: str) -> list[str]:
     """Return the nodes of a forced quorum. A running service checks them, so that a mistake does not stop it."""
     names = [name for name in split_list(listed) if name]
     if running:
-        names = [common.single(session.call(api.node.status(name)))["name"] for name in names]
+        names = [outcomes.single(session.call(api.node.status(name)))["name"] for name in names]
     if not names or (running and running not in names):
         raise UsageError(f"{session.option('force-quorum')} needs all remaining nodes, including this one.")
     return names
@@ -394,7 +396,7 @@ def force_cleanup(session: Session, node: str | None) -> Screen:
         *(["--node", node] if node else []),
     ]
     lines = common.service_program(args, quiet=True)
-    return common.done("\n".join(lines), {"done": lines})
+    return outcomes.done("\n".join(lines), {"done": lines})
 
 
 properties.declare("node", "node", NODE)

@@ -12,7 +12,7 @@ from clussvc.diagnostics.validate.fencing_advice import advice_for_new_cluster
 from clussvc.model.problems import Level
 from clussvc.model.resources.cluster_address import parse_cluster_address
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, WaitState
 from clussvc.state.checks.names import check_name
 from cluster_cli.commands.administration import access

@@ -10,15 +10,15 @@ from clussvc.admin.client import CommandRefused
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.user_input import units
 from clussvc.model.voting.witness_url import is_store_url
-from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands import outcomes, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import FILE, LOCATION, Amount, Choice, Word
-from clussvc.plugin.commands.output import render, tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, UsageError, WaitState, amount_of
 from cluster_cli.commands import common
 from cluster_cli.commands.nodes import recovery
 from cluster_cli.commands.nodes.cluster import describe_timing
+from cluster_cli.output import render, tables
 
 CHANGE_S: Final = 120.0
 """How long a command waits by default for a new quorum to take effect."""
@@ -162,7 +162,7 @@ def renew_log(session: Session) -> Screen:
     """Start a new Raft log, so that a node that has lost its log can rejoin."""
     session.change(api.cluster.renew_log())
     _await_change(session)
-    return common.done("") if session.whatif else changed(session)
+    return outcomes.done("") if session.whatif else changed(session)
 
 
 def changed(session: Session, *, witness: bool = False, storage: bool = False) -> Screen:

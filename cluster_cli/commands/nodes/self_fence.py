@@ -9,8 +9,8 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.declaration import change, option, query
 from clussvc.plugin.commands.kinds import Choice
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, WaitState
 
 if TYPE_CHECKING:
@@ -93,4 +93,4 @@ def _table(session: Session, nodes: Sequence[SelfFenceNode]) -> str:
             methods += " (node.toml)"
         watchdog = f"{node['watchdog']}, {node['timeout_s']} s" if node["watchdog"] else ""
         rows.append((node["node"], methods, watchdog, node["detail"]))
-    return "\n".join(terminal.table(("NODE", "METHODS", "WATCHDOG", "DETAIL"), rows, session.paint))
+    return "\n".join(layout.table(("NODE", "METHODS", "WATCHDOG", "DETAIL"), rows, session.paint))

@@ -7,10 +7,11 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.messages import Message, Suggestion
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, together
 from clussvc.plugin.commands.kinds import TEXT, Amount, Word
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from cluster_cli.commands import common
 
@@ -97,7 +98,7 @@ def join(session: Session, token: str, address: Sequence[str], node: str | None,
 
 def _set_up(session: Session, arguments: Sequence[str], subject: str) -> Screen:
     lines = common.service_program(arguments, quiet=session.linux, own_code=session.linux)
-    return common.done("\n".join(lines) or f"Setup is complete for {subject}.")
+    return outcomes.done("\n".join(lines) or f"Setup is complete for {subject}.")
 
 
 def _machine(session: Session, addresses: Sequence[str], node: str | None, port: str | None) -> list[str]:

@@ -9,10 +9,11 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.errors import ClusterError
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import change, flag, option
 from clussvc.plugin.commands.kinds import TEXT
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError, WaitState
 from cluster_cli.commands import common
 from cluster_cli.commands.nodes import node
@@ -51,9 +52,9 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
             raise
         progress, reason = WaitState.DONE, ""
     if progress is not WaitState.DONE:
-        return common.with_outcome(progress, reason, common.done("The cluster has not stopped."))
+        return outcomes.with_outcome(progress, reason, outcomes.done("The cluster has not stopped."))
     session.close()  # The notes of earlier answers describe a node that was still stopping.
-    return common.done("The cluster has stopped. To start it, run on any node: cluster start --all")
+    return outcomes.done("The cluster has stopped. To start it, run on any node: cluster start --all")
 
 
 def _still_answers(session: Session) -> tuple[WaitState, str]:
@@ -77,7 +78,7 @@ def startup(session: Session, named: str | None, all_: bool = True) -> Screen:
         remedy = f"The cluster service on {names} was not started; run 'systemctl start clussvc' there."
         raise CommandFailed(Win32.SERVICE_DISABLED, "\n".join([*failures.values(), remedy]), "start-failed")
     progress, reason = common.poll_for_outcome(session, lambda: _all_up(session), limit_s)
-    return common.with_outcome(progress, reason, node.status(session, None))
+    return outcomes.with_outcome(progress, reason, node.status(session, None))
 
 
 def _other_nodes(session: Session, limit_s: float | None) -> dict[str, list[str]]:

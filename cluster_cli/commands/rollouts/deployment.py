@@ -16,11 +16,12 @@ from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import preview, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
 from clussvc.plugin.commands.kinds import FILE, GROUP, PROPERTY, RESOURCE, Amount, Number
-from clussvc.plugin.commands.output import render, tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout, screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli import commands
 from cluster_cli.commands import properties, yaml_file
+from cluster_cli.output import render
 
 if TYPE_CHECKING:
     from clussvc.api.results.deployments import RevisionRow
@@ -64,7 +65,7 @@ def history(session: Session, group: str, revision: int | None) -> Screen:
         )
         for row in rows
     ]
-    lines = terminal.table(("REVISION", "OUTCOME", "TIME (UTC)", "BY", "CHANGES"), cells, session.paint)
+    lines = layout.table(("REVISION", "OUTCOME", "TIME (UTC)", "BY", "CHANGES"), cells, session.paint)
     return Screen(text="\n".join(lines) if rows else f"Group '{group}' has no revisions.", data=rows)
 
 
@@ -98,7 +99,7 @@ def _revision_screen(session: Session, group: str, rows: Sequence[RevisionRow], 
         ("Rollback to", str(row["restores"] or "")),
         ("Error", row["error"]),
     ]
-    lines = [*tables.facts(facts, session.paint), "", *preview.difference(session, row["changes"])]
+    lines = [*layout.facts(facts, session.paint), "", *preview.difference(session, row["changes"])]
     return Screen(text="\n".join(lines).rstrip(), data=row)
 
 
@@ -194,7 +195,7 @@ def _deploy(session: Session, start: Start) -> Screen:
     for warning in planned["warnings"]:
         session.print_warning(f"Warning: {warning}")
     if details["values"]:
-        session.progress(render.printable("\n".join(preview.difference(session, details["values"]))) + "\n")
+        session.progress(screen.printable("\n".join(preview.difference(session, details["values"]))) + "\n")
     for note in planned["notes"]:
         session.announce(note)
     session.tolerates_kills = True
@@ -225,7 +226,7 @@ def _print_warnings(session: Session, groups: Collection[str]) -> None:
         if resource["group"] in groups:
             texts = [text for row in resource["instances"] or [resource] for text in row.get("warnings", ())]
             for text in dict.fromkeys(texts):
-                session.print_warning(render.printable(f"Warning: {resource['name']}: {text.rstrip('.')}."))
+                session.print_warning(screen.printable(f"Warning: {resource['name']}: {text.rstrip('.')}."))
 
 
 def _deployed(session: Session, row: OperationRow, details: Mapping[str, Any]) -> Screen:

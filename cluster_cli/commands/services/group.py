@@ -9,14 +9,15 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import GROUP, NODE, TEMPLATE, TEXT
-from clussvc.plugin.commands.output import tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError, WaitState
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.services import moving
+from cluster_cli.output import tables
 
 MOVE_WAIT_S: Final = 20.0
 ONLINE_WAIT_S: Final = 10.0
@@ -123,7 +124,7 @@ def delete(session: Session, group: str) -> Screen:
     """
     from clussvc.api.engine.deletion_order import dependents_first, require_no_dependents
 
-    row = common.single(session.call(api.group.status(group)))
+    row = outcomes.single(session.call(api.group.status(group)))
     name = row["name"]
     require_no_dependents(session.cluster, name)
     resources = dependents_first(session.cluster, name)
@@ -149,7 +150,7 @@ def delete_empty(session: Session, group: str) -> Screen:
     """Delete a group that has no resources."""
     session.progress(f"Deleting resource group '{group}'...")
     session.change(api.group.delete(group))
-    return common.done("")
+    return outcomes.done("")
 
 
 @change("group rename")
@@ -215,7 +216,7 @@ def _all(session: Session, state: str, node: str | None) -> Screen:
     if not names:
         return status(session, None, node)
     outcome = common.wait_for_outcome(session, f"group {state}", names, session.limit_s(ONLINE_WAIT_S))
-    return common.with_outcome(*outcome, status(session, None, node))
+    return outcomes.with_outcome(*outcome, status(session, None, node))
 
 
 @change("group restart")
@@ -237,18 +238,18 @@ def move(session: Session, group: str, node: str | None, source: str | None) -> 
     """Move a group to a node, or to the best available one."""
     name, limit_s = common.instance(session, "group", group, source), session.limit_s(MOVE_WAIT_S)
     session.progress(f"Moving resource group '{name}'{f' to node {node!r}' if node else ''}...\n")
-    left = common.single(session.call(api.group.status(name)))["node"]
+    left = outcomes.single(session.call(api.group.status(name)))["node"]
     session.change(api.group.move(name, node or moving.ready_target(session, name)))
     if session.waits:
         return _wait_until_online(session, name, limit_s, target=node, source=None if node else left)
     screen = common.wait_and_show(session, "group move", name, limit_s)
     if screen.status or session.whatif or screen.data[0]["node"] != left:
         return screen
-    target = common.single(session.call(api.node.status(node)))["name"] if node else None
+    target = outcomes.single(session.call(api.node.status(node)))["name"] if node else None
     if target == left:
         return screen
     reason = moving.misplaced(screen.data[0], target=target, source=left)  # The move has turned back.
-    return common.with_outcome(WaitState.FAILED, reason, screen)
+    return outcomes.with_outcome(WaitState.FAILED, reason, screen)
 
 
 def _wait_until_online(
@@ -258,10 +259,10 @@ def _wait_until_online(
     progress, reason = moving.wait_until_online(session, [name], limit_s)
     screen = common.table(session, "group", name)
     if progress is WaitState.DONE and not screen.data[0]["instances"]:
-        node = common.single(session.call(api.node.status(target)))["name"] if target else None
+        node = outcomes.single(session.call(api.node.status(target)))["name"] if target else None
         reason = moving.misplaced(screen.data[0], target=node, source=source)
         progress = WaitState.FAILED if reason else progress
-    return common.with_outcome(progress, reason, screen)
+    return outcomes.with_outcome(progress, reason, screen)
 
 
 properties.declare("group", "group", GROUP)
@@ -336,7 +337,7 @@ common.declare_explain(GROUP, "Explain a group's state and why it is on its node
 
 def name_on(session: Session, name: str, node: str) -> str:
     """Return the name of the group, or of its instance, on the node. Raises CommandFailed if it is elsewhere."""
-    group = common.single(session.call(api.group.status(name)))
+    group = outcomes.single(session.call(api.group.status(name)))
     if group["instances"]:
         return common.instance(session, "group", name, node)
     if not session.call(api.group.status(name, node)):

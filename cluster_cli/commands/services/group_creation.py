@@ -15,12 +15,13 @@ from clussvc.model.messages import Message, Suggestion
 from clussvc.model.suggestions import command
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import secret_values
-from clussvc.plugin.commands.output import tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.secret_values import Values
 from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 from cluster_cli import commands
 from cluster_cli.commands import common
+from cluster_cli.output import tables
 
 PLACED_WAIT_S: Final = 2.0
 """How long the command waits for the new group's first owner. If no node is up, it stays without one."""
@@ -93,7 +94,7 @@ def _resources(
     changes = template.resources_for(name, given, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
-    return templates.with_mirror(session, changes, given)
+    return with_mirror(session, changes, given)
 
 
 def _findings(session: Session, groups: Sequence[str]) -> Sequence[Mapping[str, Any]]:
@@ -109,5 +110,14 @@ def _created_screen(session: Session, name: str, findings: Sequence[Mapping[str,
         advice = "Fix the problems above, and check again with: {check}. Then bring it online with: {start}"
     session.advise(Message(advice, start=Suggestion("group start", name), check=command("validate", name)))
     parts = [] if session.linux else [tables.of(session, "group", groups), ""]
-    parts += [tables.of(session, "resource", resources), "", *(tables.text(finding["text"]) for finding in findings)]
+    parts += [tables.of(session, "resource", resources), "", *(layout.text(finding["text"]) for finding in findings)]
     return Screen(text="\n".join(parts).rstrip(), data=[{**groups[0], "made": resources, "findings": findings}])
+
+
+def with_mirror(session: Session, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
+    """Return a template's changes with a mirrored disk in place of the shared one, if the value ``mirror`` is given."""
+    if not given.get("mirror"):
+        return changes
+    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
+
+    return in_place_of_disk(session, changes, given)

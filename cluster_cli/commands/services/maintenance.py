@@ -10,12 +10,12 @@ from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.support.arguments import assigned
 from clussvc.model.outages.maintenance_mode import NOT_IN_MAINTENANCE
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.declaration import IGNORED, change, flag, option, together
 from clussvc.plugin.commands.kinds import GROUP, NODE, RESOURCE, Amount
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError, WaitState
 from cluster_cli import commands
-from cluster_cli.commands import common
 from cluster_cli.commands.services import moving
 
 HOLD_S: Final = 3_600
@@ -65,8 +65,8 @@ def hold(session: Session, kind: str, name: str | None, seconds: int) -> Screen:
     # Run any query, because its answer carries the notes on what is in maintenance mode.
     session.call(api.cluster.version())
     if not_held:
-        return common.done(not_held[0])
-    return common.done(
+        return outcomes.done(not_held[0])
+    return outcomes.done(
         "Maintenance mode is on: automatic restarts and failovers are off, even if a node fails.\nCommands still "
         "work, a node without quorum still stops its resources, and an unreachable node is still fenced."
         if seconds
@@ -104,4 +104,4 @@ def rebalance(session: Session) -> Screen:
         reason = next(filter(None, (moving.misplaced(row, target=targets[row["name"]]) for row in rows)), "")
         progress = WaitState.FAILED if reason else progress
     text = "\n".join(["Moved:" if progress is WaitState.DONE else "Requested moves:", *lines])
-    return common.with_outcome(progress, reason, Screen(text=text, data={**plan, "changed": True}))
+    return outcomes.with_outcome(progress, reason, Screen(text=text, data={**plan, "changed": True}))

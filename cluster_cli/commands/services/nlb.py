@@ -9,11 +9,11 @@ from typing import Final
 
 from clussvc import api
 from clussvc.nlb.config.port_rule import RuleScope, parse_scope
+from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
 from clussvc.plugin.commands.kinds import GROUP, NODE, RESOURCE, Choice, Word
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session, UsageError
-from cluster_cli.commands.administration import operation
 from cluster_cli.nlb import commands as farms
 from cluster_cli.nlb import health, waiting
 from cluster_cli.nlb.syntax import EVERY_RULE
@@ -89,7 +89,7 @@ def delete(session: Session, farm: str, whole_group: bool) -> Screen:
     """
     plan = session.call(api.nlb.deletion(farm, whole_group))
     start = api.nlb.stop_and_delete(plan["name"], whole_group)
-    return operation.perform(session, start, lambda _: waiting.deleted(plan))
+    return operations.perform(session, start, lambda _: waiting.deleted(plan))
 
 
 @change("nlb start")

@@ -12,7 +12,7 @@ from clussvc import api
 from clussvc.api.engine.typed_state import from_json
 from clussvc.model.programs.hooks import CommandState
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import FAILURES, Session, UsageError
 from cluster_cli import streams
 

@@ -15,15 +15,16 @@ from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.failures import FAILS_ALONE, root_cause
 from clussvc.model.sentences.details import fails_alone
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands import outcomes, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import FILE, GROUP, LOCATION, NODE, RESOURCE, TEXT, TYPE, Anything, Word
-from clussvc.plugin.commands.output import render, tables
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.secret_values import Values
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
+from cluster_cli.output import render, tables
 
 WAIT_S = 10.0
 """How long a start or stop waits by default, as in cluster.exe."""
@@ -49,8 +50,8 @@ def selected(
 ) -> Sequence[Mapping[str, Any]]:
     """Return the status rows that pass the filters. Raises CommandFailed if the named resource does not."""
     wanted = {
-        "group": group and common.single(session.call(api.group.status(group)))["name"],
-        "type": type_ and common.single(session.call(api.resource_type.types(type_)))["name"],
+        "group": group and outcomes.single(session.call(api.group.status(group)))["name"],
+        "type": type_ and outcomes.single(session.call(api.resource_type.types(type_)))["name"],
     }
     rows: Sequence[Mapping[str, Any]] = session.call(api.resource.status(name, node))
     for key, value in wanted.items():
@@ -126,12 +127,12 @@ def show(session: Session, resource: str) -> Screen:
         ("Possible owners", possible_owners),
         ("Restart pending for", row.get("restart_pending") or ""),
     ]
-    lines = tables.facts(facts, session.paint)
+    lines = layout.facts(facts, session.paint)
     if private:
         lines += [
             "",
             "Private properties:",
-            *(f"  {tables.text(one['name'])}={tables.text(_summary(one))}" for one in private),
+            *(f"  {layout.text(one['name'])}={layout.text(_summary(one))}" for one in private),
         ]
     data = {**row, "depends_on": providers, "possible_owners": possible_owners, "private": private}
     return Screen(text="\n".join(lines), data=data)
@@ -317,7 +318,7 @@ def add_file(
     name = f"{SECRET_FILES if is_secret else FILES}.{path}"
     given = Assigned(name=name, text="", parts=(item,), format=DOCUMENT_LIST)
     session.change(api.resource.set_private(resource, [given], []))
-    return Screen(text=f"Resource '{resource}' has the file {tables.text(path)}.", data={"changed": [name]})
+    return Screen(text=f"Resource '{resource}' has the file {layout.text(path)}.", data={"changed": [name]})
 
 
 @change("resource remove-file")
@@ -330,7 +331,7 @@ def remove_file(session: Session, resource: str, path: str, is_secret: bool) -> 
 
     name = f"{SECRET_FILES if is_secret else FILES}.{path}"
     session.change(api.resource.set_private(resource, [], [name]))
-    return Screen(text=f"Resource '{resource}' no longer has the file {tables.text(path)}.", data={"changed": [name]})
+    return Screen(text=f"Resource '{resource}' no longer has the file {layout.text(path)}.", data={"changed": [name]})
 
 
 @change("resource move")
@@ -389,7 +390,7 @@ def set_dependencies(session: Session, resource: str, expression: str) -> Screen
         sets = parse_expression(expression)
     except ClusterError as error:
         raise CommandFailed(Win32.INVALID_PARAMETER, error.message, error.code) from error
-    wanted = {common.single(session.call(api.resource.status(one)))["name"] for one in set().union(*sets)}
+    wanted = {outcomes.single(session.call(api.resource.status(one)))["name"] for one in set().union(*sets)}
     present = {each["name"] for each in session.call(api.resource.dependencies(resource))}
     steps = ((api.resource.add_dependency, wanted - present), (api.resource.remove_dependency, present - wanted))
     changes = [request(resource, each) for request, some in steps for each in sorted(some)]
@@ -409,7 +410,7 @@ def dependencies(session: Session, name: str) -> Screen:
     for disk, because in session.call(api.resource.status(name))[0].get("implied_dependencies", {}).items():
         session.note(f"'{name}' also depends on '{disk}', because {because}.")
     if session.linux:
-        return Screen(text=f"Depends on: {tables.text([row['name'] for row in providers]) or 'none'}", data=providers)
+        return Screen(text=f"Depends on: {layout.text([row['name'] for row in providers]) or 'none'}", data=providers)
     screen = tables.screen(session, "resource", providers, f"Listing dependencies for resource '{name}':")
     expression = _alternatives(session, name)
     return replace(screen, text=f"{screen.text}\n\nDependency expression: {expression}") if expression else screen
@@ -509,7 +510,7 @@ def fail(session: Session, resource: str, node: str | None) -> Screen:
 @_NAME
 def clear_failures(session: Session, resource: str) -> Screen:
     """Reset the fail counts of a resource's group, and retry what has failed."""
-    return commands.group.clear_failures(session, common.single(session.call(api.resource.status(resource)))["group"])
+    return commands.group.clear_failures(session, outcomes.single(session.call(api.resource.status(resource)))["group"])
 
 
 @change("resource promote")

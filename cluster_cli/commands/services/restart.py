@@ -7,7 +7,8 @@ from typing import Final
 from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.support.owners import Owner
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands import outcomes
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli import commands
 from cluster_cli.commands import common
@@ -22,7 +23,7 @@ def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
     """Restart the ``group`` or ``resource``, or its instance on a node, and then show its row."""
     is_group = kind == "group"
     shown, name = name, common.instance(session, kind, name, node)
-    row = common.single(session.call(Owner.of(kind, name).status()))
+    row = outcomes.single(session.call(Owner.of(kind, name).status()))
     group = row["name" if is_group else "group"]
     if session.call(api.group.restart_steps(group)):
         limit_s = session.bounded_limit_s(STEP_S)
@@ -33,4 +34,4 @@ def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
     dependents = waits.online_dependents(session.cluster, [group])
     session.change(api.group.restart(name) if is_group else api.resource.restart(name))
     outcome = waits.wait_until_restarted(session.cluster, group, row["node"], dependents, session.limit_s(WAIT_S))
-    return common.after_start(session, [group], common.with_outcome(*outcome, common.table(session, kind, shown)))
+    return common.after_start(session, [group], outcomes.with_outcome(*outcome, common.table(session, kind, shown)))

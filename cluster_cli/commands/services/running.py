@@ -10,7 +10,7 @@ from typing import Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
-from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, Session, WaitState, WhatIfStop
 
 STATUS_KILLED: Final = 1067
@@ -20,7 +20,7 @@ MARGIN_S: Final = 30.0
 _DELETING: Final = ("delete", "apply", "undo", "delete_with_resources", "apply_in_steps", "undo_in_steps")
 
 
-def run(session: Session, command: Callable[[], render.Screen]) -> render.Screen:
+def run(session: Session, command: Callable[[], Screen]) -> Screen:
     """Run a command, or in a dry run show what it would do."""
     session.stops_before, session.sent, session.tolerates_kills = None, [], False
     with contextlib.suppress(WhatIfStop):
@@ -32,7 +32,7 @@ def run(session: Session, command: Callable[[], render.Screen]) -> render.Screen
     return preview.what_if(session)
 
 
-def _with_stops(session: Session, screen: render.Screen) -> render.Screen:
+def _with_stops(session: Session, screen: Screen) -> Screen:
     """Make the command fail if a resource that it stopped was killed, or is deleted and still running."""
     before = session.stops_before
     if not before:
@@ -102,7 +102,7 @@ def _await_deleted(session: Session, earlier: set[str]) -> list[str]:
     return running()
 
 
-def _failed(session: Session, screen: render.Screen, status: int, message: str) -> render.Screen:
+def _failed(session: Session, screen: Screen, status: int, message: str) -> Screen:
     if session.json and not session.linux:  # The cluster.exe syntax then prints only the data.
         session.print_warning(message)
     return replace(screen, status=screen.status or status, failure=f"{screen.failure}\n\n{message}".lstrip())

@@ -13,10 +13,11 @@ from clussvc.model.aliases import display_name
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import FILE, TEMPLATE, TYPE, Amount
-from clussvc.plugin.commands.output import render, tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, Session
 from cluster_cli.commands import common, properties
+from cluster_cli.output import render, tables
 
 _NAME: Final = argument("type", TYPE)
 _INTERVAL: Final = Amount("duration", "ms")
@@ -55,15 +56,15 @@ def show(session: Session, type: str) -> Screen:
         ("Needs", info["required_dependencies"]),
     ]
     rows = [(declared["name"], _default(declared), declared["doc"]) for declared in info["private"]]
-    table = ["", *terminal.table(("PROPERTY", "DEFAULT", "DESCRIPTION"), rows, session.paint)] if rows else []
-    return Screen(text="\n".join([*tables.facts(facts, session.paint), *table]), data=info)
+    table = ["", *layout.table(("PROPERTY", "DEFAULT", "DESCRIPTION"), rows, session.paint)] if rows else []
+    return Screen(text="\n".join([*layout.facts(facts, session.paint), *table]), data=info)
 
 
 def _default(declared: Mapping[str, Any]) -> str:
     if declared["required"]:
         return "(required)"
     quantity = units.declared(declared)
-    return quantity.shown(tables.text(declared["default"]))
+    return quantity.shown(layout.text(declared["default"]))
 
 
 @query("type nodes")
@@ -145,7 +146,7 @@ def list_templates(session: Session) -> Screen:
     from clussvc.plugin.commands import templates
 
     current = templates.current_templates(session.note)
-    lines = terminal.table(("TEMPLATE", "DESCRIPTION"), [(one.name, one.description) for one in current], session.paint)
+    lines = layout.table(("TEMPLATE", "DESCRIPTION"), [(one.name, one.description) for one in current], session.paint)
     return Screen(text="\n".join(lines), data=[asdict(one) for one in current])
 
 
@@ -166,8 +167,8 @@ def show_template(session: Session, template: str) -> Screen:
     ]
     usage = f"cluster group create GROUP --template {one.name} NAME=VALUE..."
     pairs = [("Template", one.name), ("Replaced by", one.replaced_by), ("Description", one.description)]
-    facts = tables.facts([*pairs, ("Usage", usage)], session.paint)
-    table = terminal.table(("NAME", "DEFAULT", "DESCRIPTION"), rows, session.paint)
+    facts = layout.facts([*pairs, ("Usage", usage)], session.paint)
+    table = layout.table(("NAME", "DEFAULT", "DESCRIPTION"), rows, session.paint)
     return Screen(text="\n".join([*facts, "", *table]), data=asdict(one))
 
 

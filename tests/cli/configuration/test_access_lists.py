@@ -5,7 +5,7 @@ import re
 import pytest
 
 from clussvc.plugin.commands.kinds import Setting
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.types.shares.nfs import access, ganesha_conf
 from clussvc.resources.types.shares.smb_options.lines import share_lines
 from tests.cli.configuration import test_restore

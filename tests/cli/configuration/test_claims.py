@@ -10,7 +10,8 @@ from clussvc.admin.server import AdminServer
 from clussvc.diagnostics.validate.claims import claim_findings
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.claims import parse_claim
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.types.ocf.claims import CLAIMED
 from clussvc.service.resource_types.inspector import TypeInspector
 from cluster_cli.main import execute

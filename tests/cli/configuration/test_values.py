@@ -8,7 +8,7 @@ import yaml
 
 from clussvc.admin.client import connect
 from clussvc.model.user_input import units
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.console_server.test_commands import Page, call

@@ -10,8 +10,8 @@ import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
+from clussvc.model.ports.fence_agents import ParameterHelp
 from clussvc.model.view import Channel, LinkFault
-from clussvc.monitor.fencing.catalogue import ParameterHelp
 from clussvc.service.workers.sampler import Sampler
 from cluster_cli.verbs import program
 from tests.cli.fake_access import START_MS

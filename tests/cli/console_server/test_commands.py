@@ -26,10 +26,10 @@ from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands import declaration, kinds
-from clussvc.plugin.commands.declaration import all_commands, commands_of
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed
 from cluster_cli import routing
+from cluster_cli.commands.catalogue import all_commands, commands_of
 from cluster_cli.console import confinement
 from cluster_cli.console.api import answer, call_service
 from cluster_cli.console.calls import Call, key_of

@@ -9,6 +9,7 @@ import pytest
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import PropertyInfo
+from clussvc.plugin.commands.output.health import problem_lines
 from clussvc.service.resource_types.registration import _difference
 from clussvc.state.replication.takeover import TAKEOVER_CODES
 from clussvc.state.updates import (
@@ -19,7 +20,6 @@ from clussvc.state.updates import (
     ReportUnready,
     RequestFailover,
 )
-from cluster_cli.output.overview import problem_lines
 from tests.cli.fake_access import marker
 from tests.cli.next_steps.user import APP, OTHER, SERVER, VALIDATE, covers
 from tests.suggested import copied, shell_words

@@ -9,7 +9,8 @@ import pytest
 from clussvc.admin.document import changes_to, document_of, with_aliases
 from clussvc.admin.server import AdminServer
 from clussvc.model.aliases import ALIASES, resolve_alias
-from clussvc.plugin.sdk.catalogue import BUILT_IN, TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import BUILT_IN
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 

@@ -9,11 +9,11 @@ from clussvc import api
 from clussvc.api.requests import MODULES as API_MODULES
 from clussvc.api.requests import WORDS, StartType
 from clussvc.api.support.owners import OBJECT_OF_KIND
-from clussvc.plugin.commands.declaration import all_commands
 from cluster_cli.cluster_exe.derived import object_of
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.cluster_exe.spec import declared_command
 from cluster_cli.commands import DERIVED
+from cluster_cli.commands.catalogue import all_commands
 from tests import syntax_trees
 from tests.test_layers import MODULES, imports, is_within
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
+from clussvc.resources.catalogue import BUILT_IN, built_in_type
 from clussvc.resources.types.ocf.positions import SERVERS
 from cluster_cli.lab.lab import Lab
 from tests.cluster.conftest import short_directory

@@ -13,8 +13,9 @@ from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration,
 from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.plugin.commands import templates
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import suspension_summary
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.manifests import BUILT_IN
 from tests.cli.fake_access import FakeAccess
 from tests.docs.generate.markdown import code, from_help, section, table

@@ -13,7 +13,7 @@ from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.operations import running
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.system import codec
 from tests.stored_data.cases import all_cases, case_named
 from tests.stored_data.comparison import config_differences

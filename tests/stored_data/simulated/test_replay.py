@@ -11,7 +11,7 @@ from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.system import codec
 from tests.stored_data.simulated.journals import journals
 

@@ -14,7 +14,7 @@ from clussvc.model.resources.deployments import Revision
 from clussvc.model.resources.replicas import NOT_CAUGHT_UP, ReplicaStatus
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state import updates
 from clussvc.state.apply.quorum.forced_quorum import with_forced_quorum
 from tests.stored_data.simulated.journals import journals

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import CommandFailed
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 
 GOOD = """
 description = "A program at an address."

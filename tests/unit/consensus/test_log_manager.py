@@ -8,7 +8,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.admin.access import Done, Outcome, OutcomeKind
 from clussvc.consensus import log_manager as module
 from clussvc.consensus.log_manager import LogFactory, LogManager
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
@@ -20,6 +19,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.ports.proposals import Done, Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, WAN, Timing
 from clussvc.quorum.change_notice import GenerationNotice, StateChunk, split_state

@@ -69,11 +69,11 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.reports import bad_argument
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.quorum.membership.heartbeat import Heartbeat, ReceivedHeartbeat
 from clussvc.quorum.membership.heartbeat_sender import SendHeartbeats
 from clussvc.quorum.membership.peer_addresses import Endpoint
 from clussvc.quorum.membership.regroup import RESTART_GRACE_MS
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.service.self_fencing.cleanup_pauses import CleanupPauses
 from clussvc.state.apply.entry import apply
 from clussvc.state.nodes.connectivity import LinkStatus

@@ -9,7 +9,7 @@ from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 
 NOW_MS = 1_767_225_600_000 + 12 * 3_600_000
 """2026-01-01 12:00 UTC."""

@@ -9,7 +9,7 @@ from clussvc.model.config import Config, Group, Interface, Node, Resource
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_type
+from clussvc.resources.catalogue import built_in_type
 
 REPLICA = Resource(id="replica", name="replica", type="PostgreSQL Copy", group="replicas")
 

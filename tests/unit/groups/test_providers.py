@@ -9,8 +9,8 @@ from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.resources.resource_type import RegisteredType
-from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.plugin.sdk.provider import provider_in, providers_in
+from clussvc.resources.catalogue import built_in_declarations
 
 from .samples import N1, cluster, group, node, resource
 

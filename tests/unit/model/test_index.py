@@ -12,7 +12,7 @@ from clussvc.model import index
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.entry import apply
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.result import with_groups, with_resources

@@ -7,7 +7,7 @@ import pytest
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import pacemaker_durations, units
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 
 
 @pytest.mark.parametrize(

@@ -22,10 +22,11 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     stands_for,
 )
-from clussvc.plugin.sdk import catalogue
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.type_info import ResourceTypeInfo, check_private
+from clussvc.resources import catalogue
+from clussvc.resources.catalogue import BUILT_IN, WITH_START_GUARDS, built_in_declarations
 from clussvc.state.resources.value_rules import prefix_length
 from clussvc.system import codec
 
@@ -204,12 +205,12 @@ def test_prefix_length_refuses_invalid_masks(mask):
 
 
 def test_the_catalogue_knows_what_the_service_needs_without_an_import():
-    versions = {name: version for name, (_, version) in catalogue.BUILT_IN.items()}
+    versions = {name: version for name, (_, version) in BUILT_IN.items()}
     unguarded = ResourceType.guard_starts.__func__
     guarded = [name for name in BUILT_IN if catalogue.built_in_type(name).guard_starts.__func__ is not unguarded]
 
     assert versions == {name: declaration.version for name, declaration in BUILT_IN.items()}
-    assert guarded == list(catalogue.WITH_START_GUARDS)
+    assert guarded == list(WITH_START_GUARDS)
 
 
 def test_only_a_registered_declaration_of_the_present_version_replaces_the_import():

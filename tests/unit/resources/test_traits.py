@@ -13,7 +13,7 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     for_level,
 )
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import RegisterType, SetLevel
 from clussvc.system import codec

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.service.resource_types.registration import TypeRegistrar
 from clussvc.state.updates import RegisterType, ReportMissingTypes
 from tests.unit.state.apply.test_resource_types import MARKER, newest

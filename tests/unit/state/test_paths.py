@@ -15,7 +15,7 @@ from clussvc.model.monitor_messages import BringOnline, ResourceReported
 from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
 from clussvc.model.resources.stops import DeletedResource
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.paths.implied import implied_reasons, members_with_implied
 from clussvc.state.resources.dependency import graph_of
 from tests.unit.groups.samples import N1, N2, cluster, group, resource

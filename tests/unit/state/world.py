@@ -7,7 +7,7 @@ from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.records import Record
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.entry import Applied, apply
 from clussvc.state.updates import (
     AddDependency,

@@ -10,6 +10,7 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.handlers.support.excerpts import PAGE, Excerpt, ExcerptReader, Scope, merged, object_filter
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
+from clussvc.api.results.outages import TimelineRow
 from clussvc.diagnostics.history import absences, availability, dates, incidents, operations, past
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
@@ -17,7 +18,7 @@ from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.membership import KINDS, Members
 from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH, Outage, farm_outages
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.diagnostics.history.timeline import TimelineRow, timeline_rows
+from clussvc.diagnostics.history.timeline import timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.groups.autonomy.observation import describe_running, online_instances, serving_since
 from clussvc.model.config import Group, Node

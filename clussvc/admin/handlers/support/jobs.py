@@ -5,6 +5,7 @@ from __future__ import annotations
 from clussvc.admin.handlers.base import Handler, Refused
 from clussvc.admin.handlers.package import ask_job, json_object
 from clussvc.admin.packages.discovery import broken, manifests
+from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.packages.scope import require_own
 from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.jobs import only_reads
@@ -17,7 +18,6 @@ from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.win32 import Win32
-from clussvc.resources.manifests import Manifest
 from clussvc.state.replication.risks import job_risks
 from clussvc.state.resources.known_types import find_type
 

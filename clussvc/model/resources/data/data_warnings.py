@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from typing import Final
 
 CANNOT_COMMIT: Final = "cannot-commit"
@@ -14,14 +13,3 @@ UNPROTECTED_TABLES: Final = "durability:tables"
 KEYLESS_TABLES: Final = "keyless-tables"
 """The key of the warning about large tables without a primary key, whose changes a replica applies slowly."""
 DATA_CODES: Final = (CANNOT_COMMIT, SETTING_CHANGED, KEYLESS_TABLES)
-NAMES_LENGTH_MAX: Final = 300
-
-
-def list_names(names: Collection[str]) -> str:
-    """Join as many names as fit into a warning, in alphabetical order, and count the others."""
-    listed: list[str] = []
-    for name in sorted(names):
-        if listed and len(", ".join([*listed, name])) > NAMES_LENGTH_MAX:
-            return f"{', '.join(listed)} and {len(names) - len(listed)} more"
-        listed.append(name)
-    return ", ".join(listed)

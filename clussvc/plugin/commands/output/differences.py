@@ -11,10 +11,10 @@ from typing import Any, Final
 
 from clussvc.model.aliases import display_name
 from clussvc.model.user_input.phrases import abbreviated
-from clussvc.plugin.commands.output import render
+from clussvc.plugin.commands.output import screen
 
 _NAMES: Final = ("Name", "NodeName")
-_KIND_NAMES: Final = {**render.KIND_NAMES, "group": "group"}
+_KIND_NAMES: Final = {**screen.KIND_NAMES, "group": "group"}
 SHOWN_MAX: Final = 100
 NAMES_MAX: Final = 20
 
@@ -63,7 +63,7 @@ def _lines_of(change: Mapping[str, Any], shown: Shown | None, *, is_new: bool) -
     from clussvc.plugin.commands.output import item_differences
 
     if described := item_differences.file_lines(change):
-        return [f"    {render.printable(_shortened(line, 2 * SHOWN_MAX))}" for line in described]
+        return [f"    {screen.printable(_shortened(line, 2 * SHOWN_MAX))}" for line in described]
     variables = item_differences.changed_variables(change) if shown else []
     return [_line(part, shown, is_new=is_new) for part in variables or [change]]
 
@@ -88,4 +88,4 @@ def _format_value(value: object) -> str:
         return "-1" if value == 2**32 - 1 else str(value)
     items = value if isinstance(value, Sequence) and not isinstance(value, str) else None
     text = str(value) if items is None else ", ".join(f'"{each}"' if "," in each else each for each in items)
-    return " ".join(render.value_texts("S", _shortened(text, SHOWN_MAX))) or "''"
+    return " ".join(screen.value_texts("S", _shortened(text, SHOWN_MAX))) or "''"

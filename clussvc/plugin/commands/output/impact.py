@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -39,14 +38,3 @@ def sections(impact: Mapping[str, Any]) -> list[tuple[str, list[str]]]:
 def cut(lines: list[str]) -> list[str]:
     """Return the first lines, and a count of the others."""
     return [*lines[:LINES_MAX], f"... and {len(lines) - LINES_MAX} more"] if lines[LINES_MAX:] else lines
-
-
-def at_terminal() -> bool:
-    """Return whether a person can be asked."""
-    return all(each is not None and each.isatty() for each in (sys.stdin, sys.stdout))
-
-
-def ask(question: str) -> bool:
-    """Ask a question at the terminal. Anything but yes means no."""
-    print(f"{question} [y/N] ", end="", flush=True)
-    return sys.stdin.readline().strip().casefold() in ("y", "yes")

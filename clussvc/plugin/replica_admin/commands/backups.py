@@ -12,8 +12,8 @@ from clussvc.model.resources.data.restore_tests import RECORD, SCHEDULE
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.declaration import flag, option, together
 from clussvc.plugin.commands.kinds import TEXT, Number, Word
-from clussvc.plugin.commands.output import tables, terminal
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.secret_values import read_files
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.operations.database import ReplicatedDatabase, backup_node
@@ -87,8 +87,8 @@ def list_backups(session: Session, database: ReplicatedDatabase, changes: dict[s
             for kind, at_s in found["due_s"].items()
         ),
     ]
-    lines = [*terminal.table(header, rows, session.paint), ""] if rows else []
-    return Screen(text="\n".join([*lines, *tables.facts(facts, session.paint)]), data=found)
+    lines = [*layout.table(header, rows, session.paint), ""] if rows else []
+    return Screen(text="\n".join([*lines, *layout.facts(facts, session.paint)]), data=found)
 
 
 def as_arguments(given: Mapping[str, Any]) -> dict[str, Any]:

@@ -8,15 +8,15 @@ from typing import Any
 from clussvc import api
 from clussvc.model.operations import Lock
 from clussvc.model.user_input import units
+from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.declaration import argument, change, option, query
 from clussvc.plugin.commands.kinds import GROUP, NODE, TEXT
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin import requests
 from clussvc.plugin.replica_admin.commands.replicas import Replicas
 from clussvc.plugin.replica_admin.operations.replica_set import failure
-from cluster_cli.commands.administration import operation
 
 KeptSets = Sequence[Mapping[str, Any]]
 
@@ -34,7 +34,7 @@ def rebuild(session: Session, group: str, node: str) -> Screen:
         data = dict(row["result"])
         return Screen(text=printable(data.pop("summary")), data=data)
 
-    return operation.perform(session, requests.rebuild(group, node), outcome)
+    return operations.perform(session, requests.rebuild(group, node), outcome)
 
 
 @query("replica kept")
@@ -76,7 +76,7 @@ def list_kept(replicas: Replicas, sets: KeptSets) -> Screen:
         [kept["label"], kept["node"], kept["version"] or "-", units.rounded(kept["size_bytes"], "B"), kept["path"]]
         for kept in sets
     ]
-    table = "\n".join(terminal.table(["LABEL", "NODE", "VERSION", "SIZE", "DIRECTORY"], rows, replicas.session.paint))
+    table = "\n".join(layout.table(["LABEL", "NODE", "VERSION", "SIZE", "DIRECTORY"], rows, replicas.session.paint))
     return Screen(text=table if rows else printable(f"{replicas.group} has no kept data."), data=sets)
 
 

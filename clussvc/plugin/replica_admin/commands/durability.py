@@ -18,8 +18,8 @@ from clussvc.plugin.commands.kinds import (
     Amount,
     Number,
 )
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session, UsageError
 from clussvc.plugin.replica_admin.commands.replicas import POLL_INTERVAL_S, Replicas
 from clussvc.plugin.replica_admin.operations.replica_set import failure
@@ -258,7 +258,7 @@ def _show(replicas: Replicas, values: Mapping[str, Any]) -> Screen:
     title += " in the primary's site" * bool(distant)
     title += ", strict" * mode.strict + ", remote apply" * applies + " (not yet in effect)" * (not effective)
     rows = [(one["name"], one["role"] or "-", "yes" if one["in_sync"] else "no", _options_text(one)) for one in nodes]
-    table = terminal.table(("NODE", "ROLE", "IN SYNC", "OPTIONS"), rows, replicas.session.paint)
+    table = layout.table(("NODE", "ROLE", "IN SYNC", "OPTIONS"), rows, replicas.session.paint)
     lines = [f"Mode:       {title}", "Guarantee:  " + "\n            ".join(guarantee)]
     if exceptions:
         lines.append("Exceptions: " + "\n            ".join(map(printable, exceptions)))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import Change, Start, declaration_of
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
 from cluster_cli import commands
 

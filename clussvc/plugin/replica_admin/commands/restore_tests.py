@@ -8,16 +8,16 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.resources.data.restore_tests import NEVER, SCHEDULE, time_text
 from clussvc.model.user_input import units
+from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.cards import Card, Cell, group_cards
 from clussvc.plugin.commands.declaration import argument, change, option
 from clussvc.plugin.commands.kinds import GROUP, NODE, TEXT, Choice, NodePath, Word
-from clussvc.plugin.commands.output import tables
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin import requests
 from clussvc.plugin.replica_admin.commands.replicas import Replicas
 from clussvc.plugin.replica_admin.restore_tests.operations import require_support
-from cluster_cli.commands.administration import operation
 
 _SETTINGS: Final = ("schedule", "query", "database", "node", "folder")
 
@@ -35,7 +35,7 @@ def test_restore(session: Session, group: str, node: str | None) -> Screen:
         data = dict(row["result"])
         return Screen(text=printable(data.pop("summary")), data=data)
 
-    return operation.perform(session, requests.test_restore(group, node), outcome)
+    return operations.perform(session, requests.test_restore(group, node), outcome)
 
 
 @change("replica setup-restore-tests")
@@ -67,7 +67,7 @@ def setup_restore_tests(session: Session, group: str, reset: str | None, **given
     values = present | changes
     values[SCHEDULE] = values.get(SCHEDULE) or NEVER
     settings = {key: values.get(name) or "" for key, name in names.items()}
-    lines = tables.facts([(key.capitalize(), value) for key, value in settings.items()], session.paint)
+    lines = layout.facts([(key.capitalize(), value) for key, value in settings.items()], session.paint)
     return Screen(text="\n".join(lines), data={"group": replicas.group, **settings})
 
 

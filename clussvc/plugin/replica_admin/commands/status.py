@@ -9,12 +9,12 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.plugin.commands.declaration import argument, flag, query
 from clussvc.plugin.commands.kinds import GROUP
-from clussvc.plugin.commands.output import databases, restore_tests, tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import databases, layout, restore_tests
+from clussvc.plugin.commands.output.health import problem_section, state_of
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session
 from clussvc.plugin.replica_admin import requests
 from clussvc.plugin.replica_admin.commands.replicas import Replicas
-from cluster_cli.output import overview
 
 _HEADINGS: Final = ("NODE", "ROLE", "IN SYNC", "LAG", "STATUS")
 
@@ -33,7 +33,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
     facts = [
         ("Service", replicas.group),
         ("Health", health),
-        ("State", overview.state_of(own)),
+        ("State", state_of(own)),
         ("Address", own["addresses"]),
         ("Durability", durability or ("not managed by the cluster" if replicas.term else "no primary yet")),
         ("TLS", databases.tls({node["name"]: node.get("tls") for node in replicas.nodes if node["role"]})),
@@ -41,9 +41,9 @@ def status(session: Session, group: str, check: bool) -> Screen:
     ]
     if "backups" in own:
         facts += databases.backup_facts(own["backups"])
-    lines = [*tables.facts(facts, session.paint), ""]
-    lines += terminal.table(_HEADINGS, [_row(node, has_sync_set) for node in replicas.nodes], session.paint)
-    lines += overview.problem_section(problems, time.time_ns() // 1_000_000, session.paint)
+    lines = [*layout.facts(facts, session.paint), ""]
+    lines += layout.table(_HEADINGS, [_row(node, has_sync_set) for node in replicas.nodes], session.paint)
+    lines += problem_section(problems, time.time_ns() // 1_000_000, session.paint)
     data: dict[str, object] = {"group": replicas.group, "replica_group": replicas.replica_group, "health": health}
     data |= {"durability": durability, "nodes": replicas.nodes, "problems": problems}
     if "backups" in own:

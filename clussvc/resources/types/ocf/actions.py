@@ -7,7 +7,7 @@ import os
 import re
 import tempfile
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
@@ -15,6 +15,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, RANKED_BY_POSITION, TIMEOUTS, parse_score
 from clussvc.plugin.sdk.finished_command import FinishedCommand
+from clussvc.plugin.sdk.progress import reporting_progress
 from clussvc.plugin.sdk.run_command import CommandResult, run_command
 from clussvc.plugin.sdk.sockets.service_link import DISCONNECTED, connect
 from clussvc.plugin.types.base import CANNOT_ASK, Finished, Resource, text_property
@@ -230,21 +231,3 @@ def _create_state_directory() -> None:
     """Create the directory that Pacemaker provides to agents. Some need it even to validate their parameters."""
     with contextlib.suppress(OSError):
         GuardedPath(ocf.STATE_DIRECTORY).mkdir_public(0o1755)
-
-
-@contextlib.contextmanager
-def reporting_progress(resource: Resource) -> Iterator[None]:
-    """Report progress while the block runs, so that the pending timeout does not expire."""
-    finished = threading.Event()
-
-    def report() -> None:
-        while not finished.wait(resource.pending_timeout_ms / 4000):
-            resource.report_progress(monotonic_ms())
-
-    thread = threading.Thread(target=report, name="ocf-progress", daemon=True)
-    thread.start()
-    try:
-        yield
-    finally:
-        finished.set()
-        thread.join()

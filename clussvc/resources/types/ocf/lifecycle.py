@@ -14,10 +14,11 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import CloneState, DataPosition, Notification, Role
 from clussvc.model.resources.ocf_agents import INFINITY, describe_score
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
+from clussvc.plugin.sdk.progress import reporting_progress
 from clussvc.plugin.types.base import Finished, Resource
 from clussvc.resources.types.ocf import clones, cold_start, paf
 from clussvc.resources.types.ocf import program as ocf
-from clussvc.resources.types.ocf.actions import AgentActions, reporting_progress
+from clussvc.resources.types.ocf.actions import AgentActions
 from clussvc.resources.types.ocf.peers import Peers, announcement
 from clussvc.system.syscalls import monotonic_ms
 

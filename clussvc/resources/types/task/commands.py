@@ -11,15 +11,14 @@ from clussvc.model.programs.task_runs import Outcome
 from clussvc.model.suggestions import command
 from clussvc.model.user_input import units
 from clussvc.model.user_input.time_zones import find_zone
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
 from clussvc.plugin.commands.declaration import argument, change, query
 from clussvc.plugin.commands.kinds import RESOURCE
-from clussvc.plugin.commands.output.render import Screen
-from clussvc.plugin.commands.output.tables import facts
-from clussvc.plugin.commands.output.terminal import table
+from clussvc.plugin.commands.output.layout import facts, table
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, WaitState
 from clussvc.resources.types.task import requests
-from cluster_cli.commands import common
 
 Row = Mapping[str, Any]
 
@@ -53,11 +52,11 @@ def run_now(session: Session, resource: str) -> Screen:
     """
     session.change(requests.run(resource))
     if session.whatif:
-        return common.done("")
+        return outcomes.done("")
     request = session.call(requests.status(resource))[0]["request"]
     if not session.waits:
         text = f"A run of '{resource}' was requested. For its result: {command('task', 'show', resource)}"
-        return common.done(text, {"request": request})
+        return outcomes.done(text, {"request": request})
     session.progress(f"Running task '{resource}'...\n")
     return _await_run(session, resource, request)
 
@@ -76,7 +75,7 @@ def _await_run(session: Session, name: str, request: int) -> Screen:
     state = session.wait(poll, session.limit_s())
     screen = Screen(text="", data=run)
     if "outcome" not in run:
-        return common.with_outcome(
+        return outcomes.with_outcome(
             state, f"The run of '{name}' has not begun. It will when the task is online.", screen
         )
     endings = {
@@ -87,7 +86,7 @@ def _await_run(session: Session, name: str, request: int) -> Screen:
     }
     text = f"The run of '{name}' on {run['node']} {endings[run['outcome']]}."
     session.advise(f"For its output: {command('logs', name)}")
-    return replace(screen, text=text) if state is WaitState.DONE else common.with_outcome(state, text, screen)
+    return replace(screen, text=text) if state is WaitState.DONE else outcomes.with_outcome(state, text, screen)
 
 
 def _summary(task: Row) -> tuple[str, ...]:

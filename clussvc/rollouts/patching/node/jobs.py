@@ -44,11 +44,10 @@ from clussvc.model.user_input.text import sanitize
 from clussvc.rollouts.patching.node import host, packages
 from clussvc.rollouts.patching.node.earlier_jobs import EarlierJobs, record_command
 from clussvc.rollouts.patching.node.saved_updates import load_updates
-from clussvc.service.queries.node_query import machine_up_ms
 from clussvc.system import masking
 from clussvc.system.files import replace_file
 from clussvc.system.process.installation import releases
-from clussvc.system.process.procfs import boot_id
+from clussvc.system.process.procfs import boot_id, machine_up_ms
 from clussvc.system.process.tree import started_at
 
 RUNS_KEPT: Final = 10

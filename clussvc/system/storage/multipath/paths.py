@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, Generic, Protocol, TypeVar, cast
 
-from clussvc.admin.access import Registrants
+from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.multipath.maps import MultipathMap
 from clussvc.system.storage.protocols import scsi, scsi_generic
 

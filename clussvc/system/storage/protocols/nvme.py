@@ -12,7 +12,7 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from clussvc.admin.access import Registrants
+from clussvc.model.ports.devices import Registrants
 
 RESERVATION_REGISTER: Final = 0x0D
 RESERVATION_REPORT: Final = 0x0E

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from clussvc.admin.access import Registrants
+from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.protocols import scsi
 from clussvc.system.storage.retries import Retries
 

@@ -15,13 +15,12 @@ from clussvc.api.support.arguments import assigned
 from clussvc.model.patching.schedule import parse_schedule
 from clussvc.model.patching.settings import PARSERS, REBOOT_POLICIES
 from clussvc.model.user_input import units
+from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, option, query, together
 from clussvc.plugin.commands.kinds import NODE, SECONDS, Anything, Choice, Number, Word
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, CommandFailed, Session, UsageError
-from cluster_cli.commands import common
-from cluster_cli.commands.administration import operation
 from cluster_cli.commands.rollouts.patching import screens as patching
 
 if TYPE_CHECKING:
@@ -76,7 +75,7 @@ def run(session: Session, nodes: Sequence[str], **options: str | None) -> Screen
     settings = _given(options)
     names = [name for text in nodes for name in split_list(text)] or None
     start = api.patch.run_with(settings, names) if settings else api.patch.run(names)
-    planned = operation.plan_of(session, start)
+    planned = operations.plan_of(session, start)
     if session.whatif:
         return patching.preview(session, planned)
     for warning in (*planned["risks"], *planned["warnings"]):
@@ -93,7 +92,7 @@ def _follow(session: Session, start: Start) -> Screen:
             session.progress("If this session is lost, the run continues. Follow it from any node: cluster patch wait")
         return False
 
-    return _outcome(session, operation.follow(session, start, session.limit_s(), until=announce))
+    return _outcome(session, operations.follow(session, start, session.limit_s(), until=announce))
 
 
 @query("patch wait")
@@ -133,7 +132,7 @@ def _outcome(session: Session, row: OperationRow) -> Screen:
     run_report = session.call(api.patch.report(row["number"]))
     text = patching.report(session, run_report)
     if not row["ended"]:
-        return Screen(text=text, data=run_report, status=STATUS_PENDING, failure=operation.how_to_continue(row))
+        return Screen(text=text, data=run_report, status=STATUS_PENDING, failure=operations.how_to_continue(row))
     if row["error"] is None:
         return Screen(text=text, data=run_report)
     failure = f"{run_report['error']} {run_report['remedy']}".strip()
@@ -164,7 +163,7 @@ def set_(session: Session, **options: str | None) -> Screen:
         raise UsageError(f"Give at least one setting, such as {session.option('reboot')}.")
     _store(session, settings)
     changes = (f"{name} is stored." if text else f"{name} has its default again." for name, text in settings.items())
-    return common.done(" ".join(changes))
+    return outcomes.done(" ".join(changes))
 
 
 @change("patch schedule")
@@ -180,7 +179,7 @@ def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> 
         return show(session)
     if [word.casefold() for word in window] == ["off"]:
         _store(session, {"PatchSchedule": ""} | ({} if time_zone is None else {"PatchTimeZone": time_zone}))
-        return common.done("Patching is no longer scheduled.")
+        return outcomes.done("Patching is no longer scheduled.")
     stored = session.call(api.patch.status())["settings"]
     text = " ".join(window) or stored["PatchSchedule"]
     zone = stored["PatchTimeZone"] if time_zone is None else time_zone or "UTC"
@@ -196,7 +195,7 @@ def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> 
         session.note(f"The window ends on the next day, so it lasts {length}. Check the order of its times.")
     _note_obstacles(session)
     _store(session, {"PatchSchedule": text, "PatchTimeZone": zone})
-    return common.done(f"The next patch window is from {' to '.join(map(parsed.local_text, first))}.")
+    return outcomes.done(f"The next patch window is from {' to '.join(map(parsed.local_text, first))}.")
 
 
 def _note_obstacles(session: Session) -> None:

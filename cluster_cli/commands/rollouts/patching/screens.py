@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.model.user_input import units
 from clussvc.model.user_input.phrases import abbreviated
-from clussvc.plugin.commands.output import render, tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout, screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
+from cluster_cli.output import render
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview
@@ -26,7 +27,7 @@ def preview(session: Session, planned: OperationPreview) -> Screen:
     rows: list[PlannedNode] = details["nodes"]
     cells = [(row["node"], _pending_count(row), _planned_moves(row), ", ".join(row["stops"]) or "-") for row in rows]
     lines = [f"The nodes would be patched in this order (reboot: {details['reboot']}):"]
-    lines += terminal.table(("NODE", "UPDATES", "MOVES", "STOPS"), cells, session.paint)
+    lines += layout.table(("NODE", "UPDATES", "MOVES", "STOPS"), cells, session.paint)
     for row in rows:
         pending = row["host"].get("pending")
         if pending:
@@ -42,7 +43,7 @@ def preview(session: Session, planned: OperationPreview) -> Screen:
     lines += [f"Warning: {warning}" for warning in (*planned["risks"], *planned["warnings"])]
     if planned["risks"]:
         lines.append(f"The run would be refused without {session.option('force')}.")
-    text = render.printable("\n".join([*lines, "Nothing was changed."]))
+    text = screen.printable("\n".join([*lines, "Nothing was changed."]))
     return Screen(text=text, data={**planned, **details, "done": text})
 
 
@@ -51,7 +52,7 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
     cells = [_cells(row) for row in run["nodes"]]
     lines = [_headline(run)]
     if cells:
-        lines += terminal.table(("NODE", "OUTCOME", "PACKAGES", "REBOOTED", "DURATION", "MOVED"), cells, session.paint)
+        lines += layout.table(("NODE", "OUTCOME", "PACKAGES", "REBOOTED", "DURATION", "MOVED"), cells, session.paint)
     details = [run["progress"]] if run["progress"] else []
     for row in run["nodes"]:
         if row["packages"]:
@@ -65,7 +66,7 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
         details += ["Last output:", textwrap.indent(run["output"], "  ")]
     if with_error:
         details += filter(None, (run["error"], run["remedy"]))
-    return "\n".join([*lines, *map(render.printable, details)])
+    return "\n".join([*lines, *map(screen.printable, details)])
 
 
 def status(session: Session, patching: PatchStatus) -> str:
@@ -81,12 +82,12 @@ def status(session: Session, patching: PatchStatus) -> str:
         ("Next window", f"{window['start']} to {window['end']}" if window else "none"),
         ("Latest run", _headline(run) if run else "none"),
     ]
-    return "\n".join(tables.facts(facts, session.paint))
+    return "\n".join(layout.facts(facts, session.paint))
 
 
 def _headline(run: PatchReport) -> str:
     started = f"{render.utc(run['started_ms'])[:19]} UTC"
-    return f"Patch run {run['operation']}, started {started} by {terminal.cell(run['author'])}: {run['status']}."
+    return f"Patch run {run['operation']}, started {started} by {layout.cell(run['author'])}: {run['status']}."
 
 
 def _cells(row: PatchedNode) -> tuple[object, ...]:

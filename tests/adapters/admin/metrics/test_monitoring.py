@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from clussvc.admin.metrics.server import MetricsServer
-from clussvc.resources.manifests import Manifest
+from clussvc.admin.packages.manifest import Manifest
 from tests.adapters.admin.metrics.test_server import add, ask
 from tests.cli.fake_access import FakeAccess
 from tests.ports import free_port

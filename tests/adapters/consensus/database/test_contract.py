@@ -12,9 +12,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.admin.access import ConfigStore
 from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.model.config import Config
+from clussvc.model.ports.storage import ConfigStore
 from clussvc.model.records import Selection
 from clussvc.system import codec
 from tests.adapters.consensus.database.fake import MemoryConfigStore

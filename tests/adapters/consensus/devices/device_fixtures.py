@@ -12,9 +12,9 @@ from typing import Any, Literal
 
 import pytest
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.devices.factory import open_device
 from clussvc.consensus.devices.shared_file import create_file
+from clussvc.model.ports.devices import QuorumDevice
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from tests.adapters.consensus.devices import kernel_target
 from tests.adapters.consensus.devices.fake_disks import KernelDisk, MemoryDisk

@@ -12,9 +12,9 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import Literal
 
-from clussvc.admin.access import Registrants
 from clussvc.consensus.devices.block_device import BlockDevice
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.system.storage.protocols.scsi_generic import SG_IO, Ioctl, ScsiCommand
 from clussvc.system.storage.reservations import (

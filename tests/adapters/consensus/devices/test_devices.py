@@ -15,7 +15,6 @@ from typing import Any
 
 import pytest
 
-from clussvc.admin.access import QuorumDevice
 from clussvc.consensus.devices import iscsi, shared_file
 from clussvc.consensus.devices.block_device import BlockDevice
 from clussvc.consensus.devices.discovery import ContainingFileSystem
@@ -24,6 +23,7 @@ from clussvc.consensus.devices.iscsi import session_number
 from clussvc.consensus.devices.shared_file import create_file
 from clussvc.consensus.disk.device_worker import DeviceWorker
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.devices import QuorumDevice
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.quorum.disk.layout import Superblock, encode_superblock
 from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write

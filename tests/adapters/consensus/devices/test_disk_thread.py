@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.admin.access import Outcome, OutcomeKind
 from clussvc.consensus.devices.shared_file import SharedFile, create_file
 from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.thread import DiskLogThread
+from clussvc.model.ports.proposals import Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors

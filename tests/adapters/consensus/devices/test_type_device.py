@@ -16,7 +16,6 @@ from typing import ClassVar
 
 import pytest
 
-from clussvc.admin.access import Outcome, OutcomeKind
 from clussvc.consensus.devices import type_device
 from clussvc.consensus.devices.factory import open_device
 from clussvc.consensus.devices.type_device import TypeDevice, TypeProcess
@@ -25,6 +24,7 @@ from clussvc.consensus.disk.cipher import KeyRingCipher
 from clussvc.consensus.disk.device_worker import DeviceWorker
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.errors import ClusterError
+from clussvc.model.ports.proposals import Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LOOPBACK, disk_timing
 from clussvc.quorum.disk import messages

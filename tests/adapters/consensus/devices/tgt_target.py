@@ -16,7 +16,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from clussvc.admin.access import QuorumDevice
+from clussvc.model.ports.devices import QuorumDevice
 
 CLONE_NEWNET = 0x40000000
 TARGET = "iqn.2026-11.test:disk"

@@ -20,7 +20,8 @@ import pytest
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
-from clussvc.monitor.fencing.agents import AgentMetadata, read_metadata
+from clussvc.model.ports.fence_agents import AgentMetadata
+from clussvc.monitor.fencing.agents import read_metadata
 from clussvc.service.workers.fencing import FencingManager
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess

@@ -4,8 +4,8 @@ import os
 import sys
 from pathlib import Path
 
-from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
 from clussvc.plugin.sdk.server import ServerType
+from clussvc.resources.catalogue import BUILT_IN, built_in_type
 from clussvc.resources.types.postgresql import shared_disk
 from clussvc.service.monitor_main import main
 

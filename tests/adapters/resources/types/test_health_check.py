@@ -11,8 +11,8 @@ import pytest
 
 from clussvc.model.monitor_messages import BringOnline, OpenResource, ReloadFailed
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.plugin.sdk.probing import can_probe
 from clussvc.resources.types.health.health_check import HealthCheck
+from clussvc.service.resource_types.probing import can_probe
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer
 from tests.adapters.resources.types.conftest import FIRST, needs, refusal
 from tests.waiting import wait_until

@@ -17,8 +17,8 @@ from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.data.disk_protection import PROTECTION_KEY
 from clussvc.model.states import ResourceState
 from clussvc.plugin.commands.templates import SCRIPTS
-from clussvc.plugin.sdk.catalogue import built_in_type
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import built_in_type
 from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, needs, rejected
 from tests.adapters.resources.types.script.test_ready_scripts import script
 from tests.waiting import wait_until

@@ -18,7 +18,8 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.plugin.sdk.catalogue import BUILT_IN, TypeCatalogue
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import BUILT_IN
 from tests.adapters.resources.conftest import Driver, marked, spec, wait_until
 from tests.adapters.resources.types import stand_in_monitor
 from tests.adapters.resources.types.ocf.test_ocf_agent import agent, driven, metadata  # noqa: F401

@@ -10,8 +10,8 @@ import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from clussvc.admin.access import Registrants
 from clussvc.consensus.devices.multipath_device import MultipathDevice
+from clussvc.model.ports.devices import Registrants
 from clussvc.system.storage.protocols import scsi
 from tests.adapters.consensus.devices.reservations import GOOD, Reservations
 

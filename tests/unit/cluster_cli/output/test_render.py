@@ -6,9 +6,10 @@ import itertools
 
 import pytest
 
-from clussvc.plugin.commands.output import render, tables
+from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.session import CommandFailed, Session, WaitState, wait_limit
 from cluster_cli.main import exit_code
+from cluster_cli.output import render, tables
 
 
 @pytest.mark.parametrize(
@@ -48,7 +49,7 @@ def test_numbers_are_right_aligned_and_long_names_are_not_cut() -> None:
     ],
 )
 def test_numbers_have_both_bases_and_lists_one_row_per_item(kind: str, value: object, expected: list[str]) -> None:
-    assert expected == render.value_texts(kind, value)
+    assert expected == screen.value_texts(kind, value)
 
 
 def test_a_property_listing_has_type_letters_and_the_owner() -> None:
@@ -79,7 +80,7 @@ def test_a_failure_has_the_two_lines_of_cluster_exe() -> None:
 
 
 def test_no_control_characters_reach_the_terminal() -> None:
-    assert "a\n\N{REPLACEMENT CHARACTER}[2Jb" == render.printable("a\n\x1b[2Jb")
+    assert "a\n\N{REPLACEMENT CHARACTER}[2Jb" == screen.printable("a\n\x1b[2Jb")
     event = {"at_ms": 0, "event_id": 0, "severity": "error", "message": "x\x1b[0m\ny"}
     assert render.event_line(event).endswith("ERRO  x\N{REPLACEMENT CHARACTER}[0m y")
 

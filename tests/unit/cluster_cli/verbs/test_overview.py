@@ -8,8 +8,9 @@ import threading
 import pytest
 
 from clussvc.model.user_input.text import width
-from clussvc.plugin.commands.output import terminal
+from clussvc.plugin.commands.output import layout
 from cluster_cli.output import overview
+from cluster_cli.output import terminal as colours
 from cluster_cli.verbs.progress import Progress
 
 
@@ -47,7 +48,7 @@ def health(nodes, groups, replicated, problems, name="G"):
 def test_the_overview_fits_one_screen_and_accounts_for_everything(name):
     for sizes in itertools.product((5, 64), (0, 9, 2_000), (0, 7), (0, 1, 900)):
         _, groups, replicated, problems = sizes
-        lines = overview.overview(health(*sizes, name), terminal.plain, (80, 24))
+        lines = overview.overview(health(*sizes, name), layout.plain, (80, 24))
         text = "\n".join(lines)
 
         assert len(lines) <= 23, text
@@ -62,7 +63,7 @@ def test_the_overview_fits_one_screen_and_accounts_for_everything(name):
 
 
 def test_replication_and_the_first_problem_are_described():
-    lines = overview.overview(health(3, 2_000, 1, 900), terminal.plain, (80, 24))
+    lines = overview.overview(health(3, 2_000, 1, 900), layout.plain, (80, 24))
 
     assert "Replication in G0: NODE1 primary, NODE3 out of sync (lag 16MiB), NODE2 in sync" in lines
     assert any(line.startswith("* G0 failed (1.5min ago): a long cause") for line in lines)
@@ -70,7 +71,7 @@ def test_replication_and_the_first_problem_are_described():
 
 
 def test_a_long_cause_is_not_cut_if_the_screen_has_room():
-    text = " ".join(overview.overview(health(3, 1, 0, 1), terminal.plain, (80, 24)))
+    text = " ".join(overview.overview(health(3, 1, 0, 1), layout.plain, (80, 24)))
 
     assert "..." not in text and 30 == text.count("cause")
 
@@ -83,7 +84,7 @@ def test_a_crowded_screen_cuts_no_cause_next_step_or_state(cause):
     found["problems"] = [{**each, "cause": cause} for each in found["problems"]]
     found["groups"][0] |= {"observed": "Partially Online", "maintenance": True, "addresses": ["10.0.0.50"] * 9}
 
-    table, _, problems = "\n".join(overview.overview(found, terminal.plain, (80, 24))).partition("Problems")
+    table, _, problems = "\n".join(overview.overview(found, layout.plain, (80, 24))).partition("Problems")
 
     assert "Partially Online (maintenance)" in table
     assert "..." not in problems
@@ -91,7 +92,7 @@ def test_a_crowded_screen_cuts_no_cause_next_step_or_state(cause):
 
 
 def test_the_full_overview_cuts_nothing():
-    text = "\n".join(overview.overview(health(64, 48, 7, 48), terminal.plain, None))
+    text = "\n".join(overview.overview(health(64, 48, 7, 48), layout.plain, None))
 
     assert "..." not in text
     assert 48 == text.count("Next:")
@@ -106,14 +107,14 @@ def test_colour_is_only_for_a_terminal_without_no_color(monkeypatch):
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
     plain, coloured = (
-        "\n".join(overview.overview(health(3, 2, 1, 1), terminal.painter(stream), (80, 24)))
+        "\n".join(overview.overview(health(3, 2, 1, 1), colours.painter(stream), (80, 24)))
         for stream in (io.StringIO(), Terminal())
     )
 
     assert "\x1b[1;31mfailed\x1b[0m" in coloured
     assert plain == re.sub(r"\x1b\[[0-9;]*m", "", coloured)
     monkeypatch.setenv("NO_COLOR", "1")
-    assert terminal.plain is terminal.painter(Terminal())
+    assert layout.plain is colours.painter(Terminal())
 
 
 @pytest.mark.parametrize(("label", "shown"), [("Moving...", "Moving... "), ("Moving" * 12, "")], ids=["short", "long"])

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.explain.placement import Explanation, explain_group
+from clussvc.api.results.explanations import Explanation
+from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.groups.reporting.what_if import ResourceFails, simulate
 from clussvc.model.config import Config, FailoverRequest, Move
 from clussvc.model.ids import NodeId

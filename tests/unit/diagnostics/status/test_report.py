@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from clussvc.api.results.explanations import Resilience
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.explain.present import describe_group_problems
-from clussvc.diagnostics.resilience import Resilience
 from clussvc.diagnostics.status.report import group_report
 from clussvc.diagnostics.status.tolerance import tolerance
 from clussvc.model.config import Config

@@ -6,7 +6,7 @@ from ipaddress import ip_address
 from clussvc.groups.tracked_addresses import tracked_addresses
 from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.types.network.ipv6_address import IPv6Address
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.resources.mistakes import mistakes_of

@@ -18,7 +18,7 @@ from clussvc.model.config import FailoverRequest, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
-from clussvc.plugin.sdk.catalogue import built_in_type
+from clussvc.resources.catalogue import built_in_type
 
 SQL, N1, N2 = GroupId("sql"), NodeId(1), NodeId(2)
 EPOCH = 7

@@ -13,7 +13,7 @@ from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
 from clussvc.model.sentences.replay_backlog import describe_backlog
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.result import with_node
 from tests.unit.groups.samples import BUILT_IN_TYPES

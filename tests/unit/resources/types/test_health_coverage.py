@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.plugin.commands.templates import SCRIPTS
-from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
 from clussvc.plugin.types.base import ResourceType
+from clussvc.resources.catalogue import BUILT_IN, built_in_type
 from clussvc.resources.types.script.loader import load_script
 from tests.adapters.resources.types.test_health_contract import LIMITED
 

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from clussvc.plugin.commands.templates import SCRIPTS
-from clussvc.plugin.sdk.catalogue import BUILT_IN, built_in_type
+from clussvc.resources.catalogue import BUILT_IN, built_in_type
 from tests.adapters.resources.types.paths.cases import CASES
 
 WITHOUT_USER = (

@@ -10,7 +10,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
 from clussvc.model.states import MoveCause
-from clussvc.plugin.sdk.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.resources.known_types import find_type
 from clussvc.state.updates import (
     AddDependency,

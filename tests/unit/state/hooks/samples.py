@@ -1,8 +1,9 @@
 """Test helpers that call the hooks of built-in types."""
 
 from clussvc.diagnostics.validate.resource_findings import verdict_findings
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.hook_runner import run_hook
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.hooks.calls import HookCall
 

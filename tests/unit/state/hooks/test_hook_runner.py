@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.plugin.sdk.catalogue import built_in_declarations
 from clussvc.plugin.sdk.hook_runner import run_hook
 from clussvc.plugin.types import ResourceType, Verdict
+from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.hooks.calls import HookCall, visible_part
 from tests.unit.groups.samples import cluster, group, resource

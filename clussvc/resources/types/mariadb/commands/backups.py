@@ -23,6 +23,7 @@ from clussvc.plugin.commands import (
     together,
 )
 from clussvc.plugin.commands.output import databases
+from clussvc.plugin.commands.secret_values import SECRET_FILE
 from clussvc.plugin.replica_admin.commands import backups as shared
 from clussvc.plugin.replica_admin.commands import data as replica_data
 from clussvc.plugin.replica_admin.commands import procedure
@@ -32,7 +33,6 @@ from clussvc.plugin.replica_admin.operations.repository import BACKUP_TYPES, oth
 from clussvc.resources.types.mariadb import requests
 from clussvc.resources.types.mariadb.operations.database import Database
 from clussvc.resources.types.mariadb.operations.restore import target_of
-from cluster_cli.commands.properties import SECRET_FILE
 
 repository_options = together(
     option("--repository", kinds.Word("path"), "A directory that all nodes mount."),

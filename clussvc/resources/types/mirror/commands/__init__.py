@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
 from clussvc.model.win32 import Win32
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
 from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import (
@@ -19,13 +20,12 @@ from clussvc.plugin.commands.kinds import (
     SECONDS,
     Word,
 )
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, WaitState
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation
 from clussvc.resources.types.mirror.values import format_size
-from cluster_cli.commands import common
 
 Mirror = Mapping[str, Any]
 STATUS_DATA_ERROR: Final = 23
@@ -112,7 +112,7 @@ def _wait(session: Session, name: str | None, is_done: Callable[[Mirror], bool])
     if not session.waits or session.whatif:
         return _screen(found)
     progress = session.wait(poll, session.limit_s())
-    return common.with_outcome(progress, "The mirror has not reached that state yet.", _screen(found))
+    return outcomes.with_outcome(progress, "The mirror has not reached that state yet.", _screen(found))
 
 
 @change("mirror create")
@@ -139,7 +139,7 @@ def create(
     name, changes = creation.add_to_group(session.cluster, request, group, mount or "")
     session.change_many(changes)
     if session.whatif:
-        return common.done("")
+        return outcomes.done("")
     session.advise(f"Bring it online with: cluster group start {shlex.quote(group)}")
     return _screen(session.call(requests.status(name)))
 
@@ -177,7 +177,7 @@ def replace_disk(session: Session, group: str, node: str, disk: str, network: st
 
     A node that is not part of the mirror takes the place of the one that is out of sync.
     """
-    mirror, node = _one(session, group), common.single(session.call(api.node.status(node)))["name"]
+    mirror, node = _one(session, group), outcomes.single(session.call(api.node.status(node)))["name"]
     old = _end_to_replace(mirror, node)
     (kept,) = (each for each in mirror["nodes"] if each is not old)
     is_same_node = old["node"] == node

@@ -8,7 +8,7 @@ from typing import Any, Final
 from clussvc.api.requests import Start
 from clussvc.plugin.commands.declaration import argument, change, flag, option
 from clussvc.plugin.commands.kinds import GROUP, NODE, NodePath, Number, Word
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from clussvc.plugin.replica_admin.commands import procedure
 from clussvc.resources.types.postgresql import requests

@@ -6,7 +6,7 @@ from typing import Any
 
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import GROUP, TEXT, Choice
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from clussvc.plugin.replica_admin.commands import procedure
 from clussvc.plugin.replica_admin.commands.backups import (

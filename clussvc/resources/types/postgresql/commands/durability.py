@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from clussvc.plugin.commands.declaration import change
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.commands.durability import MODE_OPTIONS, NODE_OPTIONS, set_mode, set_node
 from clussvc.resources.types.postgresql.commands.database import Database

@@ -10,7 +10,7 @@ from clussvc.plugin.commands.kinds import (
     NODE,
     TEXT,
 )
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.commands.data import discard_kept, list_kept, refuse_during_operation
 from clussvc.resources.types.postgresql.commands.database import Database

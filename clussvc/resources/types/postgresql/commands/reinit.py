@@ -8,7 +8,7 @@ from clussvc.plugin.commands.kinds import (
     GROUP,
     NODE,
 )
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.commands import procedure
 from clussvc.resources.types.postgresql import requests

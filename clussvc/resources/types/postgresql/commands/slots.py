@@ -13,8 +13,8 @@ from clussvc.plugin.commands.kinds import (
     TEXT,
     Choice,
 )
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen, printable
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import CommandFailed, Session
 from clussvc.plugin.replica_admin.commands.durability import wait_limit_s
 from clussvc.plugin.replica_admin.commands.replicas import POLL_INTERVAL_S
@@ -45,7 +45,7 @@ def slot_list(session: Session, group: str) -> Screen:
         nodes = [node for node, names in ready.items() if follows and name in names and not slot["lost"]]
         slots.append({"name": name, "type": kind, "state": state, "follows": follows, "ready_on": nodes})
         rows.append((name, kind, state, "yes" if follows else "no", ", ".join(nodes) or "-"))
-    table = terminal.table(("SLOT", "TYPE", "STATE", "FAILOVER", "READY ON"), rows, session.paint)
+    table = layout.table(("SLOT", "TYPE", "STATE", "FAILOVER", "READY ON"), rows, session.paint)
     return Screen(text="\n".join(table) if rows else "There are no slots besides those of the replicas.", data=slots)
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from clussvc.plugin.commands.declaration import argument, change, flag, option
 from clussvc.plugin.commands.kinds import FILE, GROUP, SETTING, TEXT, Number, Word
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.secret_values import read_secret
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.replica_admin.commands import procedure

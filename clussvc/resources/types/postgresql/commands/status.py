@@ -9,11 +9,11 @@ from clussvc.plugin.commands.declaration import argument, flag, query
 from clussvc.plugin.commands.kinds import (
     GROUP,
 )
-from clussvc.plugin.commands.output import databases, restore_tests, tables, terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import databases, layout, restore_tests
+from clussvc.plugin.commands.output.health import problem_section, state_of
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_UNHEALTHY, Session
 from clussvc.resources.types.postgresql.commands.database import Database
-from cluster_cli.output import overview
 
 _HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")
 
@@ -33,7 +33,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
     facts = [
         ("Database", parts.group),
         ("Health", health),
-        ("State", overview.state_of(own)),
+        ("State", state_of(own)),
         ("Address", own["addresses"]),
         ("Read address", [f"{address} on {each['node']}" for each in readers for address in each["addresses"]]),
         ("Durability", database["durability"]),
@@ -43,9 +43,9 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("Archive backlog", databases.backlog(database)),
         ("Restore test", restore_tests.describe(own)),
     ]
-    lines = [*tables.facts(facts, session.paint), ""]
-    lines += terminal.table(_HEADINGS, [_row(each) for each in database["nodes"]], session.paint)
-    lines += overview.problem_section(problems, database["at_ms"], session.paint)
+    lines = [*layout.facts(facts, session.paint), ""]
+    lines += layout.table(_HEADINGS, [_row(each) for each in database["nodes"]], session.paint)
+    lines += problem_section(problems, database["at_ms"], session.paint)
     data = {**database, "health": health, "addresses": own["addresses"], "readers": readers, "problems": problems}
     if "restore_test" in own:
         data["restore_test"] = own["restore_test"]

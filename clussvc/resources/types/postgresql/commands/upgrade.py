@@ -13,8 +13,8 @@ from clussvc.plugin.commands.kinds import (
     NodePath,
     Number,
 )
-from clussvc.plugin.commands.output import terminal
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_PENDING, Session, UsageError
 from clussvc.plugin.replica_admin.commands import procedure
 from clussvc.resources.types.postgresql import requests
@@ -43,7 +43,7 @@ def update(session: Session, group: str, programs: str | None) -> Screen:
     cells = [
         (row["node"], database.node(row["node"])["role"], row["running"], row["installed"]) for row in data["nodes"]
     ]
-    table = terminal.table(("NODE", "ROLE", "RUNNING", "INSTALLED"), cells, session.paint)
+    table = layout.table(("NODE", "ROLE", "RUNNING", "INSTALLED"), cells, session.paint)
     return replace(screen, text="\n".join([*table, screen.text]))
 
 

@@ -10,7 +10,8 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.resources.data.data_warnings import SETTING_CHANGED, list_names
+from clussvc.model.resources.data.data_warnings import SETTING_CHANGED
+from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.config.hba import HbaRules
 from clussvc.resources.types.postgresql.config.settings import ServerSettings

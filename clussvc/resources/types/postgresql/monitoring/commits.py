@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, list_names
+from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT
+from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.types.base import update_warning
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
 from clussvc.resources.types.postgresql.server.connection import SqlSession

@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.data.data_risks import MOVE_LOSES_DATA
-from clussvc.model.resources.data.data_warnings import list_names
+from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.replication import slots
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout

@@ -10,7 +10,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.data.data_risks import MOVE_LOSES_DATA
-from clussvc.model.resources.data.data_warnings import UNPROTECTED_TABLES, list_names
+from clussvc.model.resources.data.data_warnings import UNPROTECTED_TABLES
+from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.server import unlogged_rows
 from clussvc.resources.types.postgresql.server.connection import SqlSession

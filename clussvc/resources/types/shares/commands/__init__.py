@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
 from clussvc.plugin.commands.cards import Card, resource_cards
 from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query, together
@@ -15,12 +16,11 @@ from clussvc.plugin.commands.kinds import (
     RESOURCE,
     Word,
 )
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.commands import membership
 from clussvc.resources.types.shares.operations.jobs import Server, failure, find_server, run_job
-from cluster_cli.commands import common
 
 _SERVER: Final = argument("server", RESOURCE)
 _ACCOUNT: Final = argument("account", Word("account"))
@@ -115,7 +115,7 @@ def leave(session: Session, server: str, **options: Any) -> Screen:
 def change_password(session: Session, server: str) -> Screen:
     """Change the machine password now. The server also does that every week."""
     described = _one(session, server, previews=False)
-    return common.done(
+    return outcomes.done(
         f"The machine password of '{described['name']}' was changed.", run_job(session.cluster, described, "password")
     )
 
@@ -146,7 +146,7 @@ def chown(session: Session, server: str, account: str, directory: str, mode: str
         session.cluster, described, "chown", account=_checked(account), directory=directory, mode=bits, create=create
     )
     role = "owner" if owner["kind"] == "user" else "group"
-    return common.done(f"The {role} of {owner['directory']} is {owner['account']} ({owner['id']}).", owner)
+    return outcomes.done(f"The {role} of {owner['directory']} is {owner['account']} ({owner['id']}).", owner)
 
 
 def _checked(account: str) -> str:

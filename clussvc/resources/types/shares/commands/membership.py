@@ -6,14 +6,13 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from clussvc.api.requests import Change, Start
-from clussvc.plugin.commands import secret_values
+from clussvc.plugin.commands import outcomes, secret_values
 from clussvc.plugin.commands.lists import split_list
-from clussvc.plugin.commands.output.render import Screen
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations.jobs import Server
 from cluster_cli import commands
-from cluster_cli.commands import common
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview
@@ -35,7 +34,7 @@ def join(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
     result = _complete(session, requests.join(name, user, _password(given), **options))
     if server["state"] != "Online":
         session.advise(f'Start it with: cluster resource start "{name}"')
-    return common.done(f"'{name}' is joined to {result['domain']} as {result['host_name']}.", result)
+    return outcomes.done(f"'{name}' is joined to {result['domain']} as {result['host_name']}.", result)
 
 
 def leave(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
@@ -43,18 +42,18 @@ def leave(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
     name, user, keep_account = server["name"], given["user"] or "", bool(given["keep_account"])
     planned = commands.operation.plan_of(session, requests.leave(name, user, "", keep_account))
     if not planned["steps"]:
-        return common.done(f"'{name}' is not in a domain.")
+        return outcomes.done(f"'{name}' is not in a domain.")
     if session.whatif:
         return _preview(session, planned)
     password = _password(given) if planned["details"]["needs_password"] else ""
     result = _complete(session, requests.leave(name, user, password, keep_account))
-    return common.done(f"'{name}' has left the domain.", result)
+    return outcomes.done(f"'{name}' has left the domain.", result)
 
 
 def _preview(session: Session, planned: OperationPreview) -> Screen:
     session.note("The domain was not contacted. Only the changes of the Network Name are shown.")
     session.change_many([Change(*change) for change in planned["changes"]])
-    return common.done("")
+    return outcomes.done("")
 
 
 def _password(given: Mapping[str, Any]) -> str:

@@ -20,12 +20,12 @@ from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.states import ResourceState
 from clussvc.plugin.jobs import Job
-from clussvc.plugin.sdk.probing import ProbedResource
 from clussvc.plugin.types.config_check import Trial
 from clussvc.resources.types.application import file_writer
 from clussvc.resources.types.application.program import node_problems
 from clussvc.rollouts.deployment.node.private_files import private_files
 from clussvc.service.queries.resource_logs.log_file import LogFile
+from clussvc.service.resource_types.probing import ProbedResource
 from clussvc.system import archives
 from clussvc.system.process.launch import Launch
 from tests.adapters.resources.conftest import spec, wait_until

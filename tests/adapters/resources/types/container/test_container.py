@@ -138,7 +138,7 @@ def ask(site, expression, **values):
     code = (
         "from clussvc.resources.types.container.container import Container;"
         "from clussvc.model.resources.probes import ResourceProbe;"
-        "from clussvc.plugin.sdk.probing import run_probes;"
+        "from clussvc.service.resource_types.probing import run_probes;"
         "from clussvc.plugin.types.config_check import ConfigCheck, run_check;"
         f"values = {complete_private(Container.info, values)!r}; print({expression})"
     )

@@ -12,8 +12,8 @@ from clussvc.model.monitor_messages import CheckpointSpec, ProviderSpec
 from clussvc.model.programs.task_runs import BEGUN
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.plugin.commands.templates import SCRIPTS
-from clussvc.plugin.sdk.catalogue import built_in_type
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import built_in_type
 from clussvc.resources.types.vm.virtual_machine import QEMU
 from tests.adapters.resources.types.conftest import FIRST
 from tests.lab.vm_guest import Guest

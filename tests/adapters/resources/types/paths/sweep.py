@@ -27,9 +27,9 @@ from pathlib import Path
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyChanged
-from clussvc.plugin.sdk.catalogue import built_in_type
 from clussvc.plugin.sdk.validation import call_ready
 from clussvc.plugin.types.config_check import ConfigCheck, run_check
+from clussvc.resources.catalogue import built_in_type
 from clussvc.service.queries.resource_logs.log_file import LogFile
 from cluster_cli.lab.lab import Holder
 from tests.adapters.resources.conftest import SLOWNESS

@@ -12,9 +12,9 @@ import pytest
 
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.plugin.sdk.catalogue import TypeCatalogue
-from clussvc.plugin.sdk.probing import run_probes
 from clussvc.plugin.types.type_info import complete_private
 from clussvc.resources.types.application.generic_application import GenericApplication
+from clussvc.service.resource_types.probing import run_probes
 from clussvc.system.process.tree import RESOURCE_MARKER
 
 HEALTH = "def is_alive(resource):\n    return resource.Mode == 'on'\nlooks_alive = is_alive\n"

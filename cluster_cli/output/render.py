@@ -10,24 +10,10 @@ The table format is the default output format.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from clussvc.model.user_input.text import is_control, sanitize, width
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Screen:
-    """The output of a command, both as text and as data."""
-
-    text: str
-    data: Any
-    status: int = 0
-    """The command's Win32 status."""
-    failure: str = ""
-    """Why the command did not succeed, although it has output."""
-    exit_code: int | None = None
-    """The exit status of a user's program, which the Linux style passes on."""
+from clussvc.model.user_input.text import is_control, width
+from clussvc.plugin.commands.output.screen import one_row, printable, value_texts
 
 
 class Column(NamedTuple):
@@ -93,18 +79,6 @@ KIND_HEADERS: Final[Mapping[str, str]] = {
 }
 """The header of the second column of property listings."""
 
-KIND_NAMES: Final[Mapping[str, str]] = {
-    "cluster": "cluster",
-    "node": "node",
-    "group": "resource group",
-    "resource": "resource",
-    "fence": "fence device",
-    "resourcetype": "resource type",
-    "network": "network",
-    "netinterface": "network interface",
-}
-"""The name of each kind of object in messages."""
-
 
 def titled(title: str, lines: Iterable[str]) -> str:
     """Return a table under its title."""
@@ -124,28 +98,11 @@ def property_lines(kind: str, lines: Iterable[Mapping[str, Any]], owner: str) ->
     return table.lines(rows)
 
 
-def value_texts(kind: str, value: object) -> list[str]:
-    """Format a property value, with one string for each row that it takes."""
-    if isinstance(value, list):
-        return [_one_row(str(part)) for part in value] or [""]
-    if kind == "D" and isinstance(value, int):
-        return [f"{value} ({value:#x})"]
-    return ["" if value is None else _one_row(str(value))]
-
-
-def _one_row(text: str) -> str:
-    """Escape line breaks and tabs."""
-    return "".join(_ROW_ENDS.get(char, char) for char in text)
-
-
-_ROW_ENDS: Final[Mapping[str, str]] = {"\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v", "\f": "\\f"}
-
-
 def key_lines(pairs: Iterable[tuple[str, object]]) -> list[str]:
     """Format labels and values, with the values aligned."""
     listed = [(key, str(value)) for key, value in pairs]
     columns = max((len(key) for key, _ in listed), default=0)
-    return [f"{key:<{columns}}  {_one_row(value)}".rstrip() for key, value in listed]
+    return [f"{key:<{columns}}  {one_row(value)}".rstrip() for key, value in listed]
 
 
 def event_line(event: Mapping[str, Any]) -> str:
@@ -176,11 +133,6 @@ def as_json(data: object) -> str:
         return text
     # Escape control characters: programs still parse the same data, and a description cannot control the terminal.
     return "".join(f"\\u{ord(char):04x}" if char != "\n" and is_control(char) else char for char in text)
-
-
-def printable(text: str) -> str:
-    """Remove control characters, which a resource's output could send to an administrator's terminal."""
-    return sanitize(text)
 
 
 def failure(status: int, message: str) -> str:

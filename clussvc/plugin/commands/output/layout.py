@@ -3,64 +3,22 @@
 from __future__ import annotations
 
 import itertools
-import os
-import re
-import sys
-from collections.abc import Callable, Sequence
-from typing import Final, TextIO
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final
 
 from clussvc.model.user_input.text import sanitize, width
+from clussvc.plugin.commands.output import layout
 
 Paint = Callable[[str, str], str]
 """Returns a text in the colour of a state or health, which is the second argument."""
 
-_COLOURS: Final = {
-    **dict.fromkeys(("ok", "online", "up"), "32"),
-    **dict.fromkeys(("degraded", "paused", "pending", "partially online", "suspended", "joining", "unknown"), "33"),
-    **dict.fromkeys(("online pending", "offline pending", "partitioned"), "33"),
-    **dict.fromkeys(("failed", "down", "unreachable", "no quorum"), "1;31"),
-    "heading": "1",
-}
 _STATE_COLUMNS: Final = ("STATE", "HEALTH")
 """The columns that get colours and are never cut."""
-
-
-def is_terminal(stream: TextIO) -> bool:
-    """Return whether the stream is a terminal that understands escape sequences."""
-    return stream.isatty() and os.environ.get("TERM") != "dumb"
 
 
 def plain(text: str, tone: str) -> str:
     """Return the text without colour."""
     return text
-
-
-def coloured(text: str, tone: str) -> str:
-    """Return the text with the escape sequences of the tone's colour, if it has one."""
-    colour = _COLOURS.get(tone.casefold())
-    return f"\x1b[{colour}m{text}\x1b[0m" if colour and text else text
-
-
-def painter(stream: TextIO) -> Paint:
-    """Use colour on a terminal, unless NO_COLOR is set and not empty."""
-    return coloured if is_terminal(stream) and not os.environ.get("NO_COLOR") else plain
-
-
-def printable(text: str) -> str:
-    """Remove control characters, which a resource could send to the terminal, but keep our own colours."""
-    if not is_terminal(sys.stdout):
-        return sanitize(text)
-    parts = re.split(rf"(\x1b\[(?:{'|'.join({'0', *_COLOURS.values()})})m)", text)
-    return "".join(part if position % 2 else sanitize(part) for position, part in enumerate(parts))
-
-
-def size(stream: TextIO) -> tuple[int, int]:
-    """Return the columns and lines of the terminal; 80 by 24 if the stream is none."""
-    try:
-        columns, lines = os.get_terminal_size(stream.fileno())
-    except (OSError, ValueError):
-        return 80, 24
-    return columns or 80, lines or 24
 
 
 def cell(value: object) -> str:
@@ -98,3 +56,17 @@ def table(
             parts.append(paint(short, tone) + " " * (room - width(short)))
         lines.append("  ".join(parts).rstrip())
     return lines
+
+
+def text(value: object) -> str:
+    """Format a value or a list of values."""
+    return layout.cell(", ".join(map(str, value)) if isinstance(value, list) else value)
+
+
+def facts(pairs: Iterable[tuple[str, object]], paint: layout.Paint) -> list[str]:
+    """Format labels with their values, aligned. Empty values are left out."""
+    shown = [(f"{label}:", text(value)) for label, value in pairs if text(value)]
+    room = max((len(label) for label, _ in shown), default=0)
+    return [
+        f"{label:<{room}} {paint(value, value if label in ('State:', 'Health:') else '')}" for label, value in shown
+    ]

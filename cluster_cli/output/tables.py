@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.aliases import display_name
-from clussvc.plugin.commands.output import render, terminal
-from clussvc.plugin.commands.output.render import Column, Screen
+from clussvc.plugin.commands.output import layout
+from clussvc.plugin.commands.output.layout import text
+from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
+from cluster_cli.output import render
+from cluster_cli.output.render import Column
 
 _COLUMNS: Final[Mapping[str, Mapping[str, str]]] = {
     "group": {"GROUP": "name", "STATE": "state", "NODE": "node"},
@@ -75,24 +78,10 @@ def of(session: Session, kind: str, objects: Sequence[Mapping[str, Any]]) -> str
     if kind == "node" and any(row.get("site") for row in rows):
         columns = {**columns, "SITE": "site"}
     cells = [[_cell(row, heading, key) for heading, key in columns.items()] for row in rows]
-    return "\n".join(terminal.table([*columns], cells, session.paint))
+    return "\n".join(layout.table([*columns], cells, session.paint))
 
 
 def _cell(row: Mapping[str, Any], heading: str, key: str) -> str:
     if key == "state" and row.get("disabled"):
         return f"{text(row[key])} (disabled)"
     return text(display_name(row[key]) if heading == "TYPE" else row.get(key))
-
-
-def text(value: object) -> str:
-    """Format a value or a list of values."""
-    return terminal.cell(", ".join(map(str, value)) if isinstance(value, list) else value)
-
-
-def facts(pairs: Iterable[tuple[str, object]], paint: terminal.Paint) -> list[str]:
-    """Format labels with their values, aligned. Empty values are left out."""
-    shown = [(f"{label}:", text(value)) for label, value in pairs if text(value)]
-    room = max((len(label) for label, _ in shown), default=0)
-    return [
-        f"{label:<{room}} {paint(value, value if label in ('State:', 'Health:') else '')}" for label, value in shown
-    ]

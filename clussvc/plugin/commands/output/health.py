@@ -1,0 +1,77 @@
+"""Formats the states and the problems of a health report."""
+
+from __future__ import annotations
+
+import shlex
+import textwrap
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from clussvc.model.user_input import units
+from clussvc.model.user_input.text import width
+from clussvc.plugin.commands.output.layout import Paint, cell, shortened
+
+
+def state_of(one: Data) -> str:
+    """Return the observed state of a group or resource, with its marks."""
+    marks = [mark for mark in ("maintenance", "restart_pending", "disabled") if one.get(mark)]
+    if disabled := one.get("disabled_resources"):
+        marks.append(f"{len(disabled)} disabled")
+    return str(one["observed"]) + (f" ({', '.join(marks).replace('_', ' ')})" if marks else "")
+
+
+def problem_lines(problem: Data, now_ms: int, paint: Paint, columns: int | None) -> list[str]:
+    """Format a problem: its object, node, age, cause and next step."""
+    cause = f": {problem['cause']}" if problem["cause"] else ""
+    first, *rest = wrapped(cell(f"* {problem_title(problem, now_ms)}{cause}."), columns)
+    steps = _step_lines(problem, columns) if problem["next_step"] else []
+    return [paint(first[:1], problem["health"]) + first[1:], *rest, *steps]
+
+
+def _step_lines(problem: Data, columns: int | None) -> list[str]:
+    """Wrap the next step so that its command can be pasted. The first part of a broken one would be another command."""
+    lines = wrapped(f"  Next: {cell(problem['next_step'])}", columns)
+    action = problem.get("next_action")
+    if not action or columns is None or lines[-1].endswith(cell(action["line"])):
+        return lines
+    lines = [*wrapped(f"  Next: {cell(action['intro'])}", columns), " "]
+    for word in map(shlex.quote, shlex.split(cell(action["line"]))):
+        if lines[-1].strip() and width(f"{lines[-1]} {word} \\") > columns:
+            lines[-1] += " \\"
+            lines.append("   ")
+        lines[-1] += f" {word}"
+    return lines
+
+
+def problem_section(problems: Sequence[Data], now_ms: int, paint: Paint) -> list[str]:
+    """Format problems in full under a heading, after an empty line. Without problems there are no lines."""
+    body = [line for each in problems for line in problem_lines(each, now_ms, paint, None)]
+    return ["", paint("Problems:", "heading"), *body] if body else []
+
+
+Data = Mapping[str, Any]
+
+
+def problem_title(problem: Data, now_ms: int) -> str:
+    return str(problem["summary"]) + (f" ({age_of(problem, now_ms)} ago)" if problem["since_ms"] else "")
+
+
+def wrapped(text: str, columns: int | None, lines_max: int = UNLIMITED) -> list[str]:
+    if columns is None:
+        return [text]
+    lines = [text]
+    # textwrap counts characters, of which some take two columns.
+    for room in range(columns, 2, -1):
+        lines = textwrap.wrap(text, room, subsequent_indent="  ", break_on_hyphens=False)
+        if all(width(line) <= columns for line in lines):
+            break
+    if lines[lines_max:]:
+        lines[lines_max - 1 :] = [f"{lines[lines_max - 1]} {' '.join(each.strip() for each in lines[lines_max:])}"]
+    return [shortened(line, columns) for line in lines]
+
+
+UNLIMITED: Final = 10**9
+
+
+def age_of(one: Data, now_ms: int) -> str:
+    return units.rounded(max(now_ms - one["since_ms"], 0) // 1_000, "s")
