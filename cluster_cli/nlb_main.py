@@ -13,12 +13,13 @@ import click
 
 from clussvc.model.reports import Report
 from clussvc.plugin.commands.output.screen import printable
-from clussvc.plugin.commands.session import FAILURES, Session, report_of
+from clussvc.plugin.commands.session import FAILURES, report_of
 from cluster_cli import streams
 from cluster_cli.cluster_exe.execution import BAD_SYNTAX, exit_code
 from cluster_cli.cluster_exe.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import parse, usage
 from cluster_cli.output import render
+from cluster_cli.session import ProgramSession
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 
@@ -47,7 +48,7 @@ def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None
     if invocation.command == "help":
         print(usage())
         return 0
-    session = Session(target=invocation.target, socket_path=socket_path, json=json)
+    session = ProgramSession(target=invocation.target, socket_path=socket_path, json=json)
     for note in invocation.notes:
         session.note(note)
     try:

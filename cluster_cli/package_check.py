@@ -1,21 +1,24 @@
-"""Loads the parts of an installed package, so that status can report a broken one. It runs in a trial process."""
+"""Loads the parts of an installed package, so that status can report a broken one. The service runs it as a program."""
 
 from __future__ import annotations
 
 import importlib
+import os
 import sys
 
 from clussvc.admin.packages import discovery
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import CommandFailed
+from clussvc.resources.manifests import PACKAGES
+from clussvc.system.process.priority import reset_priority
 from cluster_cli.commands.catalogue import commands_of
 from cluster_cli.verbs.aliases import is_reserved
 
 
 def check(word: str) -> None:
     """Exit with the first fault of the package, if it has one."""
-    manifest = discovery.manifest_of(word)
+    manifest = PACKAGES.manifest_of(word)
     assert manifest is not None
     if manifest.problem:
         sys.exit(f"it {manifest.problem}")
@@ -27,6 +30,13 @@ def check(word: str) -> None:
                 importlib.import_module(f"{manifest.package}.{part}")
         if discovery.has_part(manifest, "commands"):
             commands_of(word)
-        templates.check_directory(discovery.directory_of(manifest) / "templates")
+        templates.Templates(PACKAGES).check_directory(discovery.directory_of(manifest) / "templates")
     except (ClusterError, CommandFailed) as error:
         sys.exit(" ".join(error.message.split()))
+
+
+if __name__ == "__main__":
+    reset_priority()
+    check(sys.argv[1])
+    print(sys.argv[1], end="", flush=True)
+    os._exit(0)  # The package may have started threads.

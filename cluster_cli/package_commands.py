@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from clussvc import api
-from clussvc.admin.packages.discovery import broken, manifest_of
+from clussvc.admin.packages.discovery import broken
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.packages.scope import jobs_of, require_own
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
+from clussvc.resources.manifests import PACKAGES
 
 _HANDLED_ELSEWHERE = ("clussvc", "cluster_cli", "click")
 """The packages whose exceptions are refusals or control flow, which the front ends handle."""
@@ -21,7 +22,7 @@ def call_installed(word: str, session: Session, kind: str, names: Iterable[Any],
 
     ``kind`` and ``names`` describe the command's first argument.
     """
-    manifest = manifest_of(word)
+    manifest = PACKAGES.manifest_of(word)
     if manifest is None:
         return run()
     if kind in ("group", "resource"):

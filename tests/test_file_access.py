@@ -21,8 +21,9 @@ CHECKED = (
     *sorted(
         str(path.relative_to(ROOT)) for path in (ROOT / "clussvc/resources/types").iterdir() if path.name[0] != "_"
     ),
-    "clussvc/plugin/sdk",
-    "clussvc/plugin/replica_admin",
+    *(f"clussvc/plugin/{name}" for name in ("types", "sdk", "replication", "replica_admin")),
+    *(f"clussvc/plugin/{name}.py" for name in ("jobs", "metrics", "paths", "readers")),
+    "clussvc/service/resource_types/probing.py",
     "clussvc/monitor/checkpoints.py",
     "clussvc/monitor/displaced_files.py",
     "clussvc/system/archives.py",

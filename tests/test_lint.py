@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import os
 import re
 import shutil
@@ -15,8 +14,6 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
-
-from tests import syntax_trees
 
 ROOT = Path(__file__).resolve().parent.parent
 SOURCE = ("clussvc", "cluster_cli", "resource_scripts")
@@ -81,20 +78,6 @@ def test_the_list_of_unlinted_javascript_files_only_shrinks():
 
     assert [name for name in exempt if not (ROOT / name).is_file()] == []
     assert len(exempt) <= UNLINTED_SCRIPTS_MAX
-
-
-@syntax_trees.shares_trees
-def test_functions_are_shorter_than_60_lines():
-    """The two exceptions are lists of parameters and columns."""
-    long = {
-        node.name
-        for package in SOURCE
-        for path in (ROOT / package).rglob("*.py")
-        for node in syntax_trees.nodes_of(syntax_trees.parse(path.read_text()))
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.end_lineno - node.lineno >= 60
-    }
-
-    assert long == {"read_parameters", "parse_rule"}
 
 
 def test_no_directory_has_too_many_modules():

@@ -26,7 +26,7 @@ KEYS = {"(ignored failure)", "class ", "probe ", "resource types", "unused link"
 FOREIGN = {
     "admin/transport.py": {"too large"},
     "fencing/agents.py": {"Ignoring option"},
-    "resources/sdk/server_checks.py": {"file does", "unable to"},
+    "plugin/sdk/server_checks.py": {"file does", "unable to"},
     "types/container/": {"'image not known' in error.message"},
     "types/mariadb/": {"Slave has read", "message: "},
     "types/network/dns/": {"not found in Kerberos database"},
@@ -45,7 +45,7 @@ FOREIGN = {
 PRESENTATION = {
     # These avoid a repetition.
     "deployment/": {"possible owners"},
-    "global_update/audit_trail.py": {"each not in record.because"},
+    "state/audit_trail.py": {"each not in record.because"},
     "groups/planning/constraints/starts.py": {"reason in choice.because"},
     "model/messages.py": {" Nothing was changed."},
     "cluster_cli/commands/common.py": {"clussvc: "},
@@ -62,7 +62,7 @@ PRESENTATION = {
     "cluster_cli/output/overview.py": {"is "},
     "cluster_cli/commands/diagnosis/events.py": {" from ", " to "},
     # This selects the lines of a dead process's output that are logged.
-    "monitor/client/post_mortem.py": {"everything was terminated", "the resource monitor"},
+    "monitor_link/post_mortem.py": {"everything was terminated", "the resource monitor"},
 }
 """Searches that only edit a text for display. No decision may depend on them."""
 

@@ -15,8 +15,9 @@ pytestmark = syntax_trees.shares_trees
 
 TYPES = "clussvc.resources.types"
 NAMES = {name.casefold() for name in BUILT_IN} | {"postgresql primary", "postgresql replica"}
-PACKAGES = {f"{TYPES}.{target.partition(':')[0].partition('.')[0]}" for target, _ in BUILT_IN.values()}
-CATALOGUE = (f"{TYPES}.catalogue", f"{TYPES}.manifests")
+PACKAGES = {f"{TYPES}.{target.split('.')[1]}" for target, _ in BUILT_IN.values() if target.startswith(".")}
+PACKAGES |= {"clussvc.plugin.replication.leadership"}
+CATALOGUE = ("clussvc.resources.catalogue", "clussvc.resources.manifests")
 
 MAY_NAME_TYPES = (
     *PACKAGES,
@@ -109,7 +110,7 @@ def test_only_types_importers_templates_and_compatibility_code_name_a_type():
         "is_disk = resource.type == 'Physical Disk'",
         "KINDS = {'ip address': 4}",
         "from clussvc.resources.types.postgresql.replica import PostgreSQLReplica",
-        "from clussvc.resources.types import leadership",
+        "from clussvc.plugin.replication import leadership",
         "def late():\n    import clussvc.resources.types.vm.qmp",
         "from clussvc.resources.types.shares.overlaps import SHARE",
         "from clussvc.nlb.config.properties import TYPE_NAME",

@@ -14,6 +14,7 @@ from clussvc.api.support.sizes import POLL, REQUEST
 from clussvc.model.properties import PROPERTIES
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.manifests import PACKAGES
 from clussvc.state.object_values import ALTERNATIVES, FILES, POSSIBLE_OWNERS
 
 
@@ -108,7 +109,7 @@ def hard_texts(length: int) -> Iterator[str]:
 def text_arguments() -> Iterator[tuple[str, Callable[[str], Call]]]:
     """Yield a way to pass a text for each text argument of the queries and of previewed changes."""
     usual = {str: "Cluster Group", int: 0, bool: False}
-    for declared in api.declarations():
+    for declared in PACKAGES.declarations():
         types = argument_types(declared)
         required = [name for name in declared.parameters if name not in declared.defaults]
         values = {name: usual.get(types[name], []) for name in required} | plain(declared.defaults)

@@ -1,1 +1,1 @@
-"""The administration API (Pyro5): its server, request handlers and client."""
+"""The API's server, handlers and client; metrics; finding installed packages."""

@@ -1,8 +1,4 @@
-"""Ports: the interfaces that the service requires of its adapters, and the one that it offers to the admin API.
-
-An adapter talks to one external system and makes no decisions. Each port has a contract test suite in
-``tests/adapters`` that runs against every implementation.
-"""
+"""The port through which the administration API reaches the service."""
 
 from __future__ import annotations
 
@@ -18,6 +14,7 @@ from clussvc.state.hooks.calls import Answer, HookCall
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions
+    from clussvc.admin.packages.discovery import Packages
     from clussvc.model.config import Config, FenceDevice
     from clussvc.model.ids import NodeId, RequestId, ResourceId
     from clussvc.model.monitor_messages import PropertyValue
@@ -117,6 +114,12 @@ class ClusterAccess(Protocol):
         """Return sentences that describe the privileges which the service lacks on this machine, and the
         consequences.
         """
+
+    def packages(self) -> Packages:
+        """Return the packages of this node's release and the installed ones."""
+
+    def handlers(self) -> Mapping[str, type[Any]]:
+        """Return the handler class of each API object. Raises as ``HandlerClasses`` does."""
 
     def installed_types(self) -> Sequence[TypeDeclaration]:
         """Return the resource types of this node's release and installed packages."""

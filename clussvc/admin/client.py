@@ -298,6 +298,8 @@ class ClusterClient:
         self._open: dict[str, _Connection] = {}
         """The connection to each object. All lead to the same node."""
         self._watch: NodeWatch | None = None
+        self._effects: dict[str, Mapping[str, str]] = {}
+        """For the objects whose declarations this process has not imported."""
         self._may_leave = False
         """The current call may be abandoned for another node."""
         self._must_reconnect = False
@@ -590,10 +592,21 @@ class ClusterClient:
     def _is_repeatable(self, object_: str, method: str) -> bool:
         """Return whether a call that is still running may be sent to another node."""
         declared = api.find(object_, method)
-        if isinstance(declared, QueryType):
-            return declared.nature == "read"
+        effect = declared.effect if declared else self._effects_of(object_).get(method)
         # A change can take the cluster address away before its answer is sent. Its request id makes the retry safe.
-        return declared is not None and bool(self.cluster_address)
+        return effect == "read" or (effect == "change" and bool(self.cluster_address))
+
+    def _effects_of(self, object_: str) -> Mapping[str, str]:
+        """Return the effects of an object's methods, as a node reports them."""
+        if object_ not in self._effects:
+            self._may_leave = True
+            try:
+                self._effects[object_] = self._connection(object_).channel.effects()
+            except ChannelLost as problem:
+                self._drop(object_)
+                message = f"The connection to the cluster service was lost before a call of {object_} ({problem})."
+                raise ClusterError("connection-lost", message, retryable=True) from problem
+        return self._effects[object_]
 
     def _check_node(self) -> None:
         """Choose another node for the next connection if this one has failed; see :mod:`clussvc.admin.node_watch`."""

@@ -48,11 +48,12 @@ from clussvc.admin import chunking
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.admission import MEDIUM_BYTES_MAX, SMALL_BYTES_MAX, Admission, Lanes
 from clussvc.admin.handlers.base import Handler, is_locked_out
-from clussvc.admin.handlers.registry import HANDLERS, make_handlers
+from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
 from clussvc.admin.views import dto
 from clussvc.admin.wire import DEFAULT_SOCKET, MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
+from clussvc.api.requests import DECLARED
 from clussvc.api.support import json_steps
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -527,10 +528,15 @@ class DaemonInterface:
         self._daemon = daemon
 
     def get_metadata(self, objectId: str) -> Any:
-        """Return the methods of an object. Proxies request them when they connect."""
+        """Return the methods of an object. Proxies request them when they connect.
+
+        ``effects`` tells a client that lacks the declarations of a package which calls it may repeat.
+        """
         if objectId not in self._daemon.objectsById:
             self._daemon.register_package(objectId)
-        return Pyro5.server.DaemonObject(self._daemon).get_metadata(objectId)
+        declared = DECLARED.get(objectId, {}).values()
+        effects = {declaration.method: declaration.effect for declaration in declared}
+        return {**Pyro5.server.DaemonObject(self._daemon).get_metadata(objectId), "effects": effects}
 
 
 Pyro5.server.expose(DaemonInterface)
@@ -557,8 +563,9 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
 
     def register_package(self, name: str) -> None:
         """Serve the object of a package, whose code is loaded only now. Raises ClusterError."""
+        classes = self._access.handlers()
         try:
-            self.add(name, HANDLERS[name](self._access, self._caller, HANDLERS))
+            self.add(name, classes[name](self._access, self._caller, classes))
         except KeyError:
             message = "the request was not understood: unknown object. Install its plug-in on that node."
             raise ClusterError("plugin-missing", message) from None

@@ -43,6 +43,9 @@ class RpcChannel(Protocol):
     def invoke(self, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
         """Call a method. Raises ChannelLost, CallRejected, or AttributeError if the object has no such method."""
 
+    def effects(self) -> Mapping[str, str]:
+        """Return the effect of each method. A node of the previous release names none."""
+
     def close(self) -> None:
         """Close the connection."""
 
@@ -55,6 +58,7 @@ class ProxyChannel:
 
         Pyro5.config.SERIALIZER = SERIALIZER
         Pyro5.config.MAX_MESSAGE_SIZE = MESSAGE_BYTES_MAX
+        self._object = object_
         self._socket = connected
         with _translated_errors():
             self._proxy = Pyro5.client.Proxy(object_, connected_socket=connected)
@@ -62,6 +66,11 @@ class ProxyChannel:
     def invoke(self, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
         with _translated_errors():
             return getattr(self._proxy, method)(*args, **kwargs)
+
+    def effects(self) -> Mapping[str, str]:
+        with _translated_errors():
+            metadata = self._proxy._pyroInvoke("get_metadata", [self._object], {}, objectId=_DAEMON)
+        return dict(metadata.get("effects", {}))
 
     def close(self) -> None:
         self._proxy._pyroRelease()
@@ -87,10 +96,13 @@ class PlainChannel:
         self._object = object_
         self._socket = connected
         self._number = 0
-        self._methods = self._call(_DAEMON, "get_metadata", [object_], {})["methods"]
+        self._metadata = self._call(_DAEMON, "get_metadata", [object_], {})
+
+    def effects(self) -> Mapping[str, str]:
+        return dict(self._metadata.get("effects", {}))
 
     def invoke(self, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        if method not in self._methods:
+        if method not in self._metadata["methods"]:
             raise AttributeError(f"remote object '{self._object}' has no exposed attribute or method '{method}'")
         return self._call(self._object, method, args, kwargs)
 

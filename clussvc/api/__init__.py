@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from clussvc.api import token as token
     from clussvc.api import upkeep as upkeep
 
-    __all__ = ["declarations", "deployment", "find", "patch"]
+    __all__ = ["declarations", "find"]
 else:
 
     def __getattr__(name: str) -> object:
@@ -47,14 +47,14 @@ else:
 
 
 def find(object_: str, method: str) -> Declaration | None:
-    """Return the declaration with these names. That of an installed package is known only once it is loaded."""
+    """Return the declaration with these names. That of a package is known only once it is loaded."""
     if object_ in MODULES:
         importlib.import_module(MODULES[object_], __name__)
     return DECLARED.get(object_, {}).get(method)
 
 
 def declarations() -> list[Declaration]:
-    """Return all declarations of this release, in the order of the reference."""
+    """Return the declarations of all objects except those of packages, in the order of the reference."""
     for module in MODULES.values():
         importlib.import_module(module, __name__)
     return [declaration for object_ in MODULES for declaration in DECLARED[object_].values()]

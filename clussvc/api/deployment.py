@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.api.requests import ApiObject, Encoded
+from clussvc.api.requests import NAMED_BY_HANDLER, ApiObject, Encoded
 from clussvc.api.support.arguments import Assigned, Shown
 from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.api.support.risks import ANY_RISK, HARMLESS, OUTAGE
@@ -20,7 +20,7 @@ EDITS_LEVEL: Final = 5
 """From this functional level on, every coordinator knows the arguments ``reset`` and ``based_on``."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "clussvc.rollouts.deployment.operations", secret=("document",), risks=ANY_RISK)
+@OBJECT.operation(Role.ADMINISTRATOR, NAMED_BY_HANDLER, secret=("document",), risks=ANY_RISK)
 def apply(
     document: dict[str, Any],
     min_healthy_s: float | None = None,
@@ -35,7 +35,7 @@ def apply(
 
 @OBJECT.operation(
     Role.ADMINISTRATOR,
-    "clussvc.rollouts.deployment.operations",
+    NAMED_BY_HANDLER,
     secret=("common", "private", "based_on"),
     risks=ANY_RISK,
 )
@@ -53,7 +53,7 @@ def set_properties(
     """
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "clussvc.rollouts.deployment.operations", risks=ANY_RISK)
+@OBJECT.operation(Role.ADMINISTRATOR, NAMED_BY_HANDLER, risks=ANY_RISK)
 def roll_back(
     name: str,
     revision: int | None = None,

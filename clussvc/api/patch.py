@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject
+from clussvc.api.requests import NAMED_BY_HANDLER, ApiObject
 from clussvc.api.support.risks import HARMLESS, NODE_OUTAGE, OUTAGE
 from clussvc.api.support.roles import Role
 
@@ -25,19 +25,17 @@ if TYPE_CHECKING:
 OBJECT: Final = ApiObject("Patch")
 
 
-@OBJECT.operation(
-    Role.OPERATOR, "clussvc.rollouts.patching.operations", risks=NODE_OUTAGE, accepted_by=Role.ADMINISTRATOR
-)
+@OBJECT.operation(Role.OPERATOR, NAMED_BY_HANDLER, risks=NODE_OUTAGE, accepted_by=Role.ADMINISTRATOR)
 def run(nodes: list[str] | None = None) -> OperationRow:
     """Patch these nodes, or all, with the stored settings."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "clussvc.rollouts.patching.operations", risks=NODE_OUTAGE)
+@OBJECT.operation(Role.ADMINISTRATOR, NAMED_BY_HANDLER, risks=NODE_OUTAGE)
 def run_with(settings: dict[str, str], nodes: list[str] | None = None, force: bool = False) -> OperationRow:
     """Like ``run``, but override settings such as ``PatchCommand``. ``force`` accepts the outages of the preview."""
 
 
-@OBJECT.operation(Role.ADMINISTRATOR, "clussvc.rollouts.patching.operations", risks=HARMLESS)
+@OBJECT.operation(Role.ADMINISTRATOR, NAMED_BY_HANDLER, risks=HARMLESS)
 def run_scheduled(start_ms: int, end_ms: int, missed: str = "") -> OperationRow:
     """Patch all nodes in the window that is due, or record why it was ``missed``. The coordinator sends this."""
 

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, Named
 
 from clussvc.api.support.risks import OUTAGE, Risks
 from clussvc.api.support.roles import Role
-from clussvc.resources.manifests import BUILT_IN
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -38,14 +37,16 @@ MODULES: Final = {
     "HttpApi": ".http_api",
     "Token": ".token",
     "Nlb": ".nlb",
-    **{manifest.object: f"{manifest.package}.requests" for manifest in BUILT_IN if manifest.object},
     "Deployment": ".deployment",
     "Operation": ".operation",
     "Patch": ".patch",
 }
-"""The module of each object, except those of installed packages."""
-WORDS: Final = {name: module[1:] for name, module in MODULES.items() if module.startswith(".")}
-"""The name of each object in :mod:`clussvc.api` and in routes, except the objects that have a manifest."""
+"""The module of each object, except those of packages."""
+WORDS: Final = {name: module[1:] for name, module in MODULES.items()}
+"""The name of each object in :mod:`clussvc.api` and in routes."""
+
+NAMED_BY_HANDLER: Final = ""
+"""In place of an operation's module: it is on a higher floor, and the object's handler names it."""
 
 Plain = dict[str, Any]
 """A JSON object whose keys are not declared."""
@@ -131,6 +132,13 @@ class Declaration:
         return f"{self.object}.{self.method}"
 
     @property
+    def effect(self) -> Literal["read", "action", "change"]:
+        """Which calls may be repeated: a ``read`` always, a ``change`` with its request id, an ``action`` never."""
+        if not isinstance(self, QueryType):
+            return "change"
+        return "read" if self.nature == "read" else "action"
+
+    @property
     def parameters(self) -> tuple[str, ...]:
         """The names of the arguments, in order."""
         code = self.function.__code__
@@ -189,7 +197,7 @@ class StartType(Declaration, Generic[P]):
         self.accepted_by = accepted_by or role
         """The lowest role that may accept the operation's risks."""
         package = function.__module__.rpartition(".")[0] if module.startswith(".") else "clussvc.api.engine.kinds."
-        self.module = module if module.startswith("clussvc.") else package + module
+        self.module = module and package + module
         """The module of the plan and the steps. A name with a leading dot is relative to the declaring package."""
         self.secret = secret + transient
         """The arguments that are or may contain secrets."""

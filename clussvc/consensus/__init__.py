@@ -1,1 +1,1 @@
-"""Consensus: the replicated log of a running node, with its Raft and quorum disk engines and its state machine."""
+"""The replicated log: its two engines, its devices, its database and its transport."""

@@ -1,1 +1,1 @@
-"""Diagnostics: one snapshot, pure rules and one problem type, shown by status, explain, validate and history."""
+"""Pure rules that find problems, and their views: status, explain, validate and history."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from clussvc.diagnostics.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
-from clussvc.diagnostics.rules.replication import replications
+from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.diagnostics.rules.sources import find_problems
 from clussvc.diagnostics.snapshot import NO_HISTORY, NO_PROBES, History, Probes, Snapshot
 from clussvc.model.config import Config, Group, Node, Resource
@@ -18,7 +19,13 @@ from clussvc.model.view import LiveView
 from clussvc.quorum.membership.links.description import find_cuts
 from clussvc.state.resources.alternatives import is_idle
 
+if TYPE_CHECKING:
+    from clussvc.api.results.health import DatabaseStatus
+
 _IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive", "no-owner")
+
+DatabaseReport = Callable[[Config, Replication, int], "DatabaseStatus"]
+"""Describes a replicated database at a wall-clock time."""
 
 
 class Assessment:
@@ -32,10 +39,13 @@ class Assessment:
         history: History = NO_HISTORY,
         figures: ClusterFigures = NO_FIGURES,
         probes: Probes = NO_PROBES,
+        database_reports: Mapping[str, DatabaseReport] | None = None,
     ) -> None:
         """Assess the configuration that the node has applied. ``now_ms`` is the wall clock."""
         self.config = config = observed(config, view)
         self.view = view
+        self.database_reports = database_reports or {}
+        """By the case-folded type of a primary, the function that describes its database."""
         self.is_current = is_current(view)
         self.snapshot = Snapshot(config=config, view=view, now_ms=now_ms, history=history, probes=probes)
         problems = find_problems(self.snapshot)

@@ -1,1 +1,1 @@
-"""Resource groups: where they run (placement, failover, failback), how they start and stop, and their status."""
+"""Groups and their resources: placement, failover, start and stop order, and states."""

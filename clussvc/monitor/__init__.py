@@ -1,1 +1,1 @@
-"""The resource monitor: the separate process that runs resource types and health checks, and its client."""
+"""The processes that run resources and their health checks; fencing."""

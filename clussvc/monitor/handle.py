@@ -52,6 +52,7 @@ from clussvc.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
 from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
 from clussvc.monitor.wait import poll_until_true
+from clussvc.plugin.masking import decoded_tail, head
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.plugin.sdk.output_tail import with_output
 from clussvc.plugin.sdk.property_bag import PropertyBag, plain_text
@@ -583,7 +584,7 @@ class ResourceHandle:
             replace(
                 each,
                 fitness=max(-PROMOTION_SCORE_MAX, min(int(each.fitness), PROMOTION_SCORE_MAX)),
-                words=masking.head(plain_text(each.words), STATUS_TEXT_MAX),
+                words=head(plain_text(each.words), STATUS_TEXT_MAX),
             )
             for each in standings
         )
@@ -707,7 +708,7 @@ class ResourceHandle:
         finally:
             self._end_command(process)
         tail, _ = spool.recent()
-        return FinishedCommand(status=status, output=masking.decoded_tail(tail, OUTPUT_BYTES_MAX).strip())
+        return FinishedCommand(status=status, output=decoded_tail(tail, OUTPUT_BYTES_MAX).strip())
 
     def last_output(self, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
         return self._resource_log.last_output(limit_bytes, self._printed_before_run)

@@ -15,8 +15,8 @@ from clussvc.monitor.entry_points import EntryPoints
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.resource_slot import ResourceSlot, TypeInstance
 from clussvc.plugin.sdk.signatures import has_parameters
+from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types.base import ResourceType
-from clussvc.state.replication.takeover import Backlog
 
 
 class RunningReplica:

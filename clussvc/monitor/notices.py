@@ -17,8 +17,8 @@ from clussvc.model.monitor_messages import (
     ResourceNotice,
     WarningChanged,
 )
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.property_bag import plain_text
-from clussvc.system import masking
 from clussvc.system.syscalls import monotonic_ms
 
 KEY_LENGTH_MAX: Final = 100

@@ -1,3 +1,1 @@
-"""Network Load Balancing (NLB): every host receives all traffic and computes the same assignment of clients
-to hosts.
-"""
+"""Network Load Balancing: its settings, and the protocol by which hosts agree on their clients."""

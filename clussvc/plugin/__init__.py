@@ -1,9 +1,27 @@
-"""The public interface for plug-ins: everything that a package with resource types may import.
+"""What resource types build on: base classes, replication, jobs, and the declarations of requests and commands.
 
-The modules of this package re-export names whose own modules may move between releases. See docs/plugins/index.md.
+The public interface is the ``__all__`` of each of ``PUBLIC_MODULES``; see docs/plugins/index.md. A name that lower
+floors need too, such as ``ClusterError`` or ``ApiObject``, is defined there. The rest of this package is internal.
 """
 
 from typing import Final
 
 API_VERSION: Final = 3
 """Raised when the interface gains something. A plug-in written for a lower version keeps working."""
+
+PUBLIC_MODULES: Final = (
+    "types",
+    "paths",
+    "masking",
+    "data_warnings",
+    "replication",
+    "readers",
+    "takeover",
+    "metrics",
+    "jobs",
+    "requests",
+    "handler",
+    "operations",
+    "commands",
+    "testing",
+)

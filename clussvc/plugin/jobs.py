@@ -7,6 +7,7 @@ machine, so it must be safe to run again. Its name is ``FUNCTION`` in the packag
 
 from __future__ import annotations
 
+import builtins
 import importlib
 import os
 import pwd
@@ -42,6 +43,8 @@ class Job:
     type: str = ""
     mount_point: str = ""
     """The mount point of the disk that the resource depends on; empty if there is none."""
+    find_type: Callable[[str], builtins.type[Any]] | None = None
+    """Returns the class of an installed resource type. Internal."""
 
     @classmethod
     def of(cls, request: Mapping[str, Any], progress: Callable[[str], None]) -> Self:

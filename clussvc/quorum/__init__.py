@@ -1,1 +1,1 @@
-"""Quorum rules, which prevent split brain: majority, witness, quorum disk, quorum changes and force quorum."""
+"""Who may act: membership, leases, votes, tie-breakers, and how long to wait for a silent node."""

@@ -1,1 +1,1 @@
-"""The built-in resource types (``types``), and what they build on (``sdk``)."""
+"""The built-in resource types, their list and their templates."""

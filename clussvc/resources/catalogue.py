@@ -1,66 +1,74 @@
-"""The built-in resource types."""
+"""The list of the built-in resource types."""
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Iterable, Mapping
 from typing import Final
 
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.type_info import declaration_of
 
 BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
-    "BGP Route": ("network.bgp.route:BgpRoute", 1),
-    "BGP Speaker": ("network.bgp.speaker:BgpSpeaker", 1),
-    "Container": ("container.container:Container", 5),
-    "DHCP Service": ("network.dhcp_service:DHCPService", 2),
+    "BGP Route": (".network.bgp.route:BgpRoute", 1),
+    "BGP Speaker": (".network.bgp.speaker:BgpSpeaker", 1),
+    "Container": (".container.container:Container", 5),
+    "DHCP Service": (".network.dhcp_service:DHCPService", 2),
     "Distributed Transaction Coordinator": (
-        "transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator",
+        ".transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator",
         2,
     ),
-    "File Server": ("shares.file_server:FileServer", 2),
-    "File Share": ("shares.file_share:FileShare", 2),
-    "Generic Application": ("application.generic_application:GenericApplication", 6),
-    "Generic Script": ("script.generic_script:GenericScript", 2),
-    "Generic Service": ("service.generic_service:GenericService", 2),
-    "Health Check": ("health.health_check:HealthCheck", 3),
-    "IP Address": ("network.ip_address:IPAddress", 2),
+    "File Server": (".shares.file_server:FileServer", 2),
+    "File Share": (".shares.file_share:FileShare", 2),
+    "Generic Application": (".application.generic_application:GenericApplication", 6),
+    "Generic Script": (".script.generic_script:GenericScript", 2),
+    "Generic Service": (".service.generic_service:GenericService", 2),
+    "Health Check": (".health.health_check:HealthCheck", 3),
+    "IP Address": (".network.ip_address:IPAddress", 2),
     "IPv6 Address": ("network.ipv6_address:IPv6Address", 2),
-    "Kernel NFS Share": ("shares.kernel_nfs_share:KernelNFSShare", 4),
+    "Kernel NFS Share": (".shares.kernel_nfs_share:KernelNFSShare", 4),
     "Leadership": ("clussvc.plugin.replication.leadership:Leadership", 4),
-    "MariaDB Primary": ("mariadb.primary:MariaDBPrimary", 2),
-    "MariaDB Reader": ("mariadb.reader:MariaDBReader", 1),
-    "MariaDB Replica": ("mariadb.replica:MariaDBReplica", 2),
-    "Message Queuing": ("messaging.message_queuing:MessageQueuing", 3),
-    "Message Trigger": ("messaging.message_trigger:MessageTrigger", 2),
-    "Mirror Replica": ("mirror.replica:MirrorReplica", 1),
-    "Mirrored Disk": ("mirror.mirrored_disk:MirroredDisk", 1),
-    "Network Load Balancing": ("nlb.network_load_balancing:NetworkLoadBalancing", 3),
-    "Network Name": ("network.network_name:NetworkName", 5),
-    "NFS Share": ("shares.nfs_share:NFSShare", 4),
-    "Node Address": ("network.node_address:NodeAddress", 1),
-    "Notify Command": ("application.notify_command:NotifyCommand", 1),
-    "OCF Agent": ("ocf.ocf_agent:OcfAgent", 3),
-    "PgBouncer Control": ("postgresql.pgbouncer.control:PgBouncerControl", 1),
-    "Physical Disk": ("disk.physical_disk:PhysicalDisk", 2),
-    "PostgreSQL": ("postgresql.shared_disk:PostgreSQL", 4),
-    "PostgreSQL Copy": ("postgresql.replica:PostgreSQLReplica", 6),
-    "PostgreSQL Leader": ("postgresql.primary:PostgreSQLPrimary", 5),
-    "PostgreSQL Reader": ("postgresql.reader:PostgreSQLReader", 3),
-    "Print Spooler": ("printing.print_spooler:PrintSpooler", 2),
-    "Scheduled Task": ("application.scheduled_task:ScheduledTask", 4),
-    "Virtual Machine": ("vm.virtual_machine:VirtualMachine", 2),
+    "MariaDB Primary": (".mariadb.primary:MariaDBPrimary", 2),
+    "MariaDB Reader": (".mariadb.reader:MariaDBReader", 1),
+    "MariaDB Replica": (".mariadb.replica:MariaDBReplica", 2),
+    "Message Queuing": (".messaging.message_queuing:MessageQueuing", 3),
+    "Message Trigger": (".messaging.message_trigger:MessageTrigger", 2),
+    "Mirror Replica": (".mirror.replica:MirrorReplica", 1),
+    "Mirrored Disk": (".mirror.mirrored_disk:MirroredDisk", 1),
+    "Network Load Balancing": (".nlb.network_load_balancing:NetworkLoadBalancing", 3),
+    "Network Name": (".network.network_name:NetworkName", 5),
+    "NFS Share": (".shares.nfs_share:NFSShare", 4),
+    "Node Address": (".network.node_address:NodeAddress", 1),
+    "Notify Command": (".application.notify_command:NotifyCommand", 1),
+    "OCF Agent": (".ocf.ocf_agent:OcfAgent", 3),
+    "PgBouncer Control": (".postgresql.pgbouncer.control:PgBouncerControl", 1),
+    "Physical Disk": (".disk.physical_disk:PhysicalDisk", 2),
+    "PostgreSQL": (".postgresql.shared_disk:PostgreSQL", 4),
+    "PostgreSQL Copy": (".postgresql.replica:PostgreSQLReplica", 6),
+    "PostgreSQL Leader": (".postgresql.primary:PostgreSQLPrimary", 5),
+    "PostgreSQL Reader": (".postgresql.reader:PostgreSQLReader", 3),
+    "Print Spooler": (".printing.print_spooler:PrintSpooler", 2),
+    "Scheduled Task": (".application.scheduled_task:ScheduledTask", 4),
+    "Virtual Machine": (".vm.virtual_machine:VirtualMachine", 2),
 }
-"""The built-in types by stored name: ``module:class`` below this package, and the version of the declaration.
+"""The built-in types by stored name: ``module:class`` relative to ``types``, and the version of the declaration.
 
 A module is imported on first use, so that a node has only the types in memory that its cluster uses.
 """
 WITH_START_GUARDS: Final = ("Generic Service",)
 """The built-in types that define ``guard_starts``."""
 
+TARGETS: Final = {
+    name.casefold(): f"{__package__}.types{target}" if target.startswith(".") else target
+    for name, (target, _) in BUILT_IN.items()
+}
+"""The full ``module:class`` of each built-in type, by its case-folded name."""
 
-_BY_FOLDED_NAME: Final = {name.casefold(): entry for name, entry in BUILT_IN.items()}
+
+def installed_types() -> TypeCatalogue:
+    """Return a new catalogue of the built-in types and those of installed packages."""
+    return TypeCatalogue(TARGETS)
 
 
 def built_in_declarations(registered: Iterable[TypeDeclaration] = ()) -> tuple[TypeDeclaration, ...]:
@@ -68,27 +76,19 @@ def built_in_declarations(registered: Iterable[TypeDeclaration] = ()) -> tuple[T
 
     A type that is among ``registered`` with its present version is taken from there, and is not imported.
     """
-    known = {(each.name.casefold(), each.version): each for each in registered if not each.package}
+    known = {(declared.name.casefold(), declared.version): declared for declared in registered if not declared.package}
+    types = installed_types()
     return tuple(
-        known.get((name, version)) or declaration_of(_load(target).info)
-        for name, (target, version) in sorted(_BY_FOLDED_NAME.items())
+        known.get((name.casefold(), BUILT_IN[name][1])) or declaration_of(types.find(name).info)
+        for name in sorted(BUILT_IN, key=str.casefold)
     )
 
 
 def is_built_in_name(name: str) -> bool:
     """Return whether a built-in type has that stored name."""
-    return name.casefold() in _BY_FOLDED_NAME
+    return name.casefold() in TARGETS
 
 
 def built_in_type(name: str) -> type[ResourceType] | None:
     """Return the class of a built-in type by its stored name, or None."""
-    entry = _BY_FOLDED_NAME.get(name.casefold())
-    return _load(entry[0]) if entry else None
-
-
-def _load(target: str) -> type[ResourceType]:
-    module, _, name = target.partition(":")
-    found: type[ResourceType] = getattr(
-        importlib.import_module(module if module.startswith("clussvc.") else f"clussvc.resources.types.{module}"), name
-    )
-    return found
+    return installed_types().built_in_type(name)

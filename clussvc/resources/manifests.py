@@ -5,9 +5,12 @@ An installed package has the same fields in its ``manifest.toml``; see :mod:`clu
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Final
 
+from clussvc.admin.packages.discovery import Packages
 from clussvc.admin.packages.manifest import Manifest
+from clussvc.plugin import API_VERSION
 
 BUILT_IN: Final = (
     Manifest(
@@ -54,3 +57,6 @@ BUILT_IN: Final = (
         object="Replica",
     ),
 )
+
+PACKAGES: Final = Packages(BUILT_IN, api_version=API_VERSION, templates=Path(__file__).with_name("templates"))
+"""The packages of this installation."""

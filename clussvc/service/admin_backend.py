@@ -10,6 +10,7 @@ from typing import Any
 import structlog
 
 from clussvc.admin.console_sessions import ConsoleSessions
+from clussvc.admin.packages.discovery import Packages
 from clussvc.consensus.devices.file_share_witness import WitnessWriter
 from clussvc.consensus.log_manager import LogManager
 from clussvc.consensus.transport.authority import expiry_of
@@ -35,8 +36,10 @@ from clussvc.monitor.fencing.catalogue import installed_agents
 from clussvc.plugin.metrics import local_metrics
 from clussvc.quorum.membership.timing_advice import TimingMeasured
 from clussvc.quorum.repair_advice import read_only_refusal
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.nlb.host.manager import NlbHostManager
 from clussvc.service.connections.worker import ConnectionResetter
+from clussvc.service.features import HANDLERS
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_rotation import KeyManager
@@ -282,6 +285,14 @@ class AdminBackend:
     def send_test_notification(self, author: Author) -> Mapping[str, str]:
         config = self.config()
         return self._parts.notifier.send_test(config, config.node_name(self.node_id()), author)
+
+    def packages(self) -> Packages:
+        """Return the packages of this installation."""
+        return PACKAGES
+
+    def handlers(self) -> Mapping[str, type[Any]]:
+        """Return the handler classes of this installation."""
+        return HANDLERS
 
     def shortcomings(self) -> tuple[str, ...]:
         return self._parts.shortcomings()

@@ -84,11 +84,11 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.records import Author, HistoryEntry
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
-from clussvc.monitor.client.leftovers import running_leftovers
+from clussvc.monitor.client.leftovers import release_leftovers, running_leftovers
 from clussvc.monitor.client.supervisor import MonitorSupervisor, on_steady_clock
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.monitor.fencing.machine import Machine
-from clussvc.plugin.monitor_link.connection import MonitorClient
+from clussvc.plugin.monitor_link.connection import MonitorClient, OutsideRelease
 from clussvc.plugin.replica_admin.restore_tests.scheduler import RestoreTestScheduler
 from clussvc.quorum.disk.messages import Diverged
 from clussvc.quorum.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
@@ -951,7 +951,10 @@ class ClusterService(Runtime):
             ),
             monitor_directory(self._node_config.run, name),
             lambda report: self._handle_monitor_report(name, report),
-            on_released=lambda report: self._inbox.put(MonitorReported(monitor=name, report=report)),
+            release=OutsideRelease(
+                make_harmless=release_leftovers,
+                report=lambda report: self._inbox.put(MonitorReported(monitor=name, report=report)),
+            ),
             uses_sysrq=self._self_fencing.monitors_use_sysrq,
         )
 

@@ -17,6 +17,7 @@ from typing import Any, Final
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.user_input.channel_settings import Settings
 from clussvc.model.user_input.text import read_text, sanitize
+from clussvc.plugin.masking import head
 from clussvc.system import masking
 from clussvc.system.process.priority import reset_priority
 
@@ -78,5 +79,5 @@ if __name__ == "__main__":
     try:
         deliver(**json.load(sys.stdin))
     except Exception as error:  # noqa: BLE001 -- reported to the service
-        print(masking.head(str(error), 500) or type(error).__name__, file=sys.stderr)
+        print(head(str(error), 500) or type(error).__name__, file=sys.stderr)
         sys.exit(PARTLY_DELIVERED if isinstance(error, PartlyDelivered) else 1)

@@ -14,12 +14,14 @@ import signal
 import sys
 import traceback
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, TextIO
 
-from clussvc.admin.packages.discovery import broken, manifest_of
+from clussvc.admin.packages.discovery import broken
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.jobs import find_job
+from clussvc.resources.manifests import PACKAGES
 from clussvc.system import masking
 from clussvc.system.files import replace_file
 from clussvc.system.process.priority import reset_priority
@@ -45,7 +47,7 @@ def main(word: str) -> None:
 
 def _run(word: str, request: Mapping[str, Any], path: Path) -> Any:
     masking.protect_request(request)
-    manifest = manifest_of(word)
+    manifest = PACKAGES.manifest_of(word)
     if manifest is None:
         raise ClusterError("plugin-missing", f"the plug-in {word!r} is not installed on this node. Install its package")
     if manifest.problem:
@@ -58,12 +60,18 @@ def _run(word: str, request: Mapping[str, Any], path: Path) -> Any:
         with contextlib.suppress(OSError):
             _write(path, {"progress": text})
 
-    context = declared.context.of(request, progress)
+    context = replace(declared.context.of(request, progress), find_type=_find_type)
     if not declared.exclusive:
         return declared.function(context, **request["arguments"])
     with path.with_name(f"{hashlib.sha256(context.subject.encode()).hexdigest()[:16]}.lock").open("a+") as lock:
         _acquire(lock, request["job"])
         return declared.function(context, **request["arguments"])
+
+
+def _find_type(name: str) -> type:
+    from clussvc.resources.catalogue import installed_types  # Most jobs need no type, and start faster without.
+
+    return installed_types().find(name)
 
 
 def _acquire(lock: TextIO, name: str) -> None:

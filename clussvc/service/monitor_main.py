@@ -34,8 +34,8 @@ from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
 from clussvc.monitor.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
 from clussvc.monitor.runner import ResourceMonitor
 from clussvc.plugin.monitor_link.lease_shm import SharedLease
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.certificates import ServerCertificate
+from clussvc.resources.catalogue import installed_types
 from clussvc.system.process.priority import reset_priority
 
 
@@ -90,7 +90,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     run_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     if isinstance(sys.stdout, io.TextIOWrapper):  # What scripts print would otherwise stay in the buffer.
         sys.stdout.reconfigure(line_buffering=True)
-    catalogue = TypeCatalogue()
+    catalogue = installed_types()
     methods = parse_methods(options.self_fence)
     with socket.socket(fileno=options.fd) as connection:
         monitor = ResourceMonitor(

@@ -39,10 +39,11 @@ from clussvc.consensus.devices.type_protocol import (
 )
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin.masking import head
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.quorum import OwnedElsewhere, QuorumType, Storage
 from clussvc.plugin.types.type_info import ResourceTypeInfo, check_private, complete_private
+from clussvc.resources.catalogue import installed_types
 from clussvc.system import masking
 from clussvc.system.framing import FrameTooLongError, read_frame
 from clussvc.system.process.priority import reset_priority
@@ -181,7 +182,7 @@ class QuorumTypeServer:
         except OwnedElsewhere as error:
             return Failed(number, "reservation-conflict", _error_text(error, "another node owns it"))
         except ClusterError as error:
-            return Failed(number, error.code, masking.head(error.message, TEXT_MAX))
+            return Failed(number, error.code, head(error.message, TEXT_MAX))
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
             line = traceback.extract_tb(error.__traceback__)[-1]
             where = f"{os.path.basename(line.filename)} line {line.lineno}"
@@ -204,7 +205,7 @@ class QuorumTypeServer:
         def lost(because: str) -> None:
             """Record the loss of the quorum. Ignored if it refers to an earlier arbitration."""
             if run == self._run and not self._lost:
-                self._lost = masking.head(str(because), TEXT_MAX) or "no reason was given"
+                self._lost = head(str(because), TEXT_MAX) or "no reason was given"
                 self._send(Lost(self._lost))
 
         try:
@@ -232,7 +233,7 @@ class QuorumTypeServer:
             info = kind.info
             properties = _properties(info, request.properties)
             resource = QuorumResource(
-                info.name, properties, lambda level, text: self._send(LogRequest(level, masking.head(text, TEXT_MAX)))
+                info.name, properties, lambda level, text: self._send(LogRequest(level, head(text, TEXT_MAX)))
             )
             self._type, self._arbitration = cast(QuorumType, kind(cast(Resource, resource))), request
             self._type.open()
@@ -245,7 +246,7 @@ def find_quorum_type(name: str) -> type[Any]:
 
     Raises ClusterError(``device-unsuitable``) if the type does not exist or is not quorum-capable.
     """
-    catalogue = TypeCatalogue()
+    catalogue = installed_types()
     try:
         try:
             found = catalogue.find(name)
@@ -279,7 +280,7 @@ def _properties(info: ResourceTypeInfo, texts: Mapping[str, str]) -> dict[str, P
 
 
 def _error_text(error: Exception, otherwise: str) -> str:
-    return masking.head(str(error) or otherwise, TEXT_MAX)
+    return head(str(error) or otherwise, TEXT_MAX)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

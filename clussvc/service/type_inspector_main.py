@@ -28,7 +28,6 @@ from clussvc.plugin.sdk.catalogue import (
     BrokenType,
     TypeCatalogue,
     package_points,
-    package_type,
 )
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.validation import (
@@ -45,6 +44,7 @@ from clussvc.plugin.sdk.validation import (
 from clussvc.plugin.types.base import is_built_in
 from clussvc.plugin.types.config_check import ConfigCheck, has_checker, run_check
 from clussvc.plugin.types.needs import examining
+from clussvc.resources.catalogue import installed_types
 from clussvc.service.resource_types.probing import run_probes
 from clussvc.system import masking
 from clussvc.system.process.priority import reset_priority
@@ -93,7 +93,7 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
 
 def _package_type(name: str) -> dict[str, Any]:
     try:
-        described = package_type(package_points()[name])
+        described = installed_types().package_type(package_points()[name])
     except BrokenType as error:
         return {"fault": _to_json(error.fault)}
     return {"type": _to_json(described)}
@@ -108,7 +108,7 @@ def _hook_answers(question: dict[str, Any]) -> list[Any]:
 
     call = codec.from_plain(HookCall, question["call"])
     try:
-        answers = run_hook(TypeCatalogue().find(call.type), codec.from_plain(Config, question["config"]), call)
+        answers = run_hook(installed_types().find(call.type), codec.from_plain(Config, question["config"]), call)
     except ClusterError as error:
         answers = [Answer(error=error.message)] * len(call.resources)
     plain = []
@@ -125,7 +125,7 @@ def _hook_answers(question: dict[str, Any]) -> list[Any]:
 def _guard_starts(question: dict[str, Any]) -> dict[str, Any]:
     lists = [_from_json(list[dict[str, PropertyValue]], question[key]) for key in ("started", "stopped")]
     try:
-        of_type = TypeCatalogue().find(question["type"])
+        of_type = installed_types().find(question["type"])
         started, stopped = ([complete_private(of_type.info, values) for values in resources] for resources in lists)
         of_type.guard_starts(Path(question["node"]), started, stopped)
     except Exception as error:  # noqa: BLE001 -- whatever it raises is its answer
@@ -136,7 +136,7 @@ def _guard_starts(question: dict[str, Any]) -> dict[str, Any]:
 def _answer_about_type(question: dict[str, Any]) -> dict[str, Any]:
     values: Mapping[str, PropertyValue] = _from_json(dict[str, PropertyValue], question["values"])
     try:
-        found = TypeCatalogue().find(question["type"])
+        found = installed_types().find(question["type"])
         if question["ask"] == "suspension":
             return {"summary": suspension_summary(found)}
         if question["ask"] == "has checker":
@@ -150,7 +150,7 @@ def _answer_about_type(question: dict[str, Any]) -> dict[str, Any]:
 
 def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str, ...]]:
     """Return, for each resource, why this node cannot run it. Code that times out is not called again."""
-    catalogue = TypeCatalogue()
+    catalogue = installed_types()
     hung: dict[tuple[str, str], tuple[str, ...]] = {}
     found = []
     for name, plain in resources:
@@ -174,7 +174,7 @@ def _ready(catalogue: TypeCatalogue, name: str, values: Mapping[str, PropertyVal
 
 def _claims(resources: list[tuple[str, Any]]) -> list[tuple[str, ...]]:
     """Return the claims of each resource. Code that times out is not called again."""
-    catalogue = TypeCatalogue()
+    catalogue = installed_types()
     hung: dict[tuple[str, str], tuple[str, ...]] = {}
     found = []
     for name, plain in resources:
@@ -202,7 +202,7 @@ def _drill(resources: list[tuple[str, Any, bool]], *, all_paths: bool) -> dict[s
 
 def _validate(known: dict[Hashable, Readiness], name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
     try:
-        of_type = TypeCatalogue().find(name)
+        of_type = installed_types().find(name)
     except ClusterError as error:
         return (error.message,), ""
     values = complete_private(of_type.info, _from_json(dict[str, PropertyValue], plain))
@@ -218,7 +218,7 @@ def _validate(known: dict[Hashable, Readiness], name: str, plain: Any, runs: boo
 
 def _suspension_obstacle(name: str, plain: Any) -> str:
     try:
-        of_type = TypeCatalogue().find(name)
+        of_type = installed_types().find(name)
     except ClusterError:
         return ""  # Validation reports that as a failure already.
     return call_suspension_obstacle(of_type, _from_json(dict[str, PropertyValue], plain))

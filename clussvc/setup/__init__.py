@@ -1,3 +1,1 @@
-"""Node setup: creating, joining, recovering and leaving a cluster; the configuration file, quorum choice and force
-quorum.
-"""
+"""Creating, joining and leaving a cluster; the node file; the choice of quorum; forced starts."""

@@ -22,8 +22,8 @@ from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mo
 from clussvc.monitor.fencing.armed_record import disarm_recorded, read_armed
 from clussvc.monitor.fencing.self_fence import fence_self, parse_methods
 from clussvc.plugin.monitor_link.connection import MonitorClient
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, package_points
-from clussvc.resources.catalogue import WITH_START_GUARDS
+from clussvc.plugin.sdk.catalogue import package_points
+from clussvc.resources.catalogue import WITH_START_GUARDS, installed_types
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig
 from clussvc.system.timed_queue import TimedQueue
@@ -40,7 +40,7 @@ MONITORS_AT_ONCE: Final = 8
 
 def update_guards(data: Path, resources: Sequence[Resource]) -> None:
     """Make these the only guarded resources of the node with this data directory. Raises ClusterError or OSError."""
-    for kind in map(TypeCatalogue().find, WITH_START_GUARDS):
+    for kind in map(installed_types().find, WITH_START_GUARDS):
         own = [resource for resource in resources if resource.type.casefold() == kind.info.name.casefold()]
         started = [complete_private(kind.info, each.private) for each in own if each.persistent_state]
         stopped = [complete_private(kind.info, each.private) for each in own if not each.persistent_state]

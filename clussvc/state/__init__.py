@@ -1,1 +1,1 @@
-"""Global updates: every configuration change as a typed value, and the one function that applies it."""
+"""The replicated state: its updates, ``apply``, and the rules that ``apply`` checks."""

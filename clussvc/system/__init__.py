@@ -1,1 +1,1 @@
-"""Linux interfaces that several adapters share: files, processes, networking and storage."""
+"""Linux, the C extension, the codec, TLS and the service log."""

@@ -1,8 +1,4 @@
-"""The secrets that this process knows, and the functions that cut text without exposing a part of one.
-
-The service masks whole secrets in everything that it stores or shows, but cannot recognise every remnant of one. So
-text that may quote a program is cut only with :func:`head`, :func:`tail` and :func:`read_tail`. They mask a secret that
-the cut divides and leave the rest unchanged, so the result can still be parsed.
+"""The secrets that this process knows.
 
 The service knows all secrets, and a resource monitor those of its resources. Other processes are not told which values
 are secret, and protect every value that they were given.
@@ -12,18 +8,17 @@ Nothing here takes a lock, because a call in a monitor can be aborted anywhere.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import IO, TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:  # Short-lived processes import this module, and rarely cut anything.
+    from clussvc.model.security.redaction import Redactor
 
 if TYPE_CHECKING:  # Short-lived processes import this module, and rarely cut anything.
     from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.security.redaction import Redactor
-
-CONTEXT_BYTES: Final = 1 << 16
-"""How much is read before the end of a file, to recognise a secret that begins there. No property is longer."""
 
 
 @dataclass(frozen=True)
@@ -101,40 +96,8 @@ def redactor() -> Redactor:
     return current
 
 
-def head(text: str, length_max: int) -> str:
-    """Return the beginning of a text. A secret that the cut would divide is masked."""
-    if len(text) <= length_max:
-        return text
-    return _redactor_for_cuts().excerpt(text, 0, length_max)[:length_max]
-
-
-def tail(text: str, length_max: int) -> str:
-    """Return the end of a text. A secret that the cut would divide is masked."""
-    if len(text) <= length_max:
-        return text
-    excerpt = _redactor_for_cuts().excerpt(text, len(text) - length_max, len(text))
-    return excerpt[max(len(excerpt) - length_max, 0) :]
-
-
-def last_line(text: str) -> str:
-    """Return the last line of a text, which may be the end of a secret of several lines."""
-    return tail(text, len(text.rpartition("\n")[2]))
-
-
-def decoded_tail(data: bytes, bytes_max: int) -> str:
-    """Return the end of a program's output as text."""
-    start = max(len(data) - bytes_max, 0)
-    context = data[max(start - CONTEXT_BYTES, 0) :]
-    return tail(context.decode(errors="replace"), len(data[start:].decode(errors="replace")))
-
-
-def read_tail(file: IO[bytes], bytes_max: int) -> str:
-    """Return the end of a file as text. Raises OSError."""
-    file.seek(max(file.seek(0, os.SEEK_END) - bytes_max - CONTEXT_BYTES, 0))
-    return decoded_tail(file.read(bytes_max + CONTEXT_BYTES), bytes_max)
-
-
-def _redactor_for_cuts() -> Redactor:
+def redactor_for_cuts() -> Redactor:
+    """Return the redactor for the values that a cut must not divide."""
     request, built = _known.request, _known.of_request
     if request is None:
         return redactor()

@@ -24,7 +24,7 @@ from cluster_cli.cluster_exe.spec import (
     modifier,
 )
 from cluster_cli.commands import find_subject
-from cluster_cli.commands.catalogue import commands_of
+from cluster_cli.commands.catalogue import commands_of, run_command
 from cluster_cli.commands.common import converted
 
 
@@ -116,7 +116,7 @@ def _call(command: Command, session: Session, line: Invocation, names: list[str]
             text = line.required(name) if parameter.required else line.argument(name) or ""
             texts = [*split_list(text)] if parameter.many else [text]
             values[parameter.name] = _converted(f"/{name}", parameter, texts) if parameter.kind else meaning
-    return command.call(session, values)
+    return run_command(command, session, values)
 
 
 def _converted(name: str, parameter: Parameter, texts: list[str]) -> Any:

@@ -18,6 +18,7 @@ from clussvc.model import messages
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.lists import split_list
+from clussvc.plugin.commands.outcomes import single
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.session import ACCEPTED_BY_WINDOWS, FAILURES, CommandFailed, Session, report_of, wait_limit
 from cluster_cli import commands, streams
@@ -29,6 +30,7 @@ from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usa
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
 from cluster_cli.commands.services import running
 from cluster_cli.output import render
+from cluster_cli.session import ProgramSession
 
 BAD_SYNTAX = Win32.INVALID_PARAMETER
 
@@ -82,7 +84,7 @@ def execute(
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
-    sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
+    sessions = [ProgramSession(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
         if invocation.wants_help:
             only = [each.name for each in invocation.options]
@@ -195,7 +197,7 @@ def _check_redundant_options(invocation: Invocation, session: Session) -> None:
         kind, name = "group", invocation.argument("group")
     if name is None:
         return
-    status = commands.common.single(session.call(Owner.of(kind, name).status()))
+    status = single(session.call(Owner.of(kind, name).status()))
     for option in invocation.redundant:
         key = "node" if option == "from" else option
         value = invocation.argument(option) or ""

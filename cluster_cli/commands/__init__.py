@@ -9,7 +9,7 @@ import importlib
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from clussvc.admin.packages.manifest import Manifest
-from clussvc.resources.manifests import BUILT_IN
+from clussvc.resources.manifests import BUILT_IN, PACKAGES
 
 
 class Subject(NamedTuple):
@@ -107,7 +107,7 @@ def installed_subjects() -> dict[str, Subject]:
     """Return the subjects of installed packages. This searches the file system, but imports none of them."""
     from clussvc.admin.packages import discovery
 
-    offered = (one for one in discovery.installed() if one.problem or discovery.has_part(one, "commands"))
+    offered = (one for one in PACKAGES.installed() if one.problem or discovery.has_part(one, "commands"))
     return {manifest.word: _subject_of(manifest) for manifest in offered if manifest.word not in SUBJECTS}
 
 

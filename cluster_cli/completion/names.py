@@ -11,6 +11,7 @@ from clussvc.api.requests import Query, R
 from clussvc.api.support.owners import Owner
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands.session import CommandFailed
+from clussvc.resources.manifests import PACKAGES
 
 TIMEOUT_S: Final = 1.0
 
@@ -93,7 +94,7 @@ class Names:
         from clussvc.plugin.commands import templates
 
         try:
-            return list(templates.find_template(template).values)
+            return list(templates.Templates(PACKAGES).find(template).values)
         except CommandFailed:
             return []
 
@@ -109,7 +110,7 @@ def _templates() -> list[Any]:
     from clussvc.plugin.commands import templates
 
     try:
-        return templates.current_templates()
+        return templates.Templates(PACKAGES).current()
     except CommandFailed:
         return []
 

@@ -22,7 +22,7 @@ from clussvc.plugin.commands.lists import joined, split_list
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import UsageError
 from cluster_cli.commands import common, properties
-from cluster_cli.commands.catalogue import commands_of
+from cluster_cli.commands.catalogue import commands_of, run_command
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
@@ -86,7 +86,7 @@ class Call:
     def run(self, session: PageSession) -> Screen:
         """Call the command's function."""
         with for_remote_user():
-            return self.command.call(session, self._values)
+            return run_command(self.command, session, self._values)
 
     def line(self, *, reason: str, force: bool, secret: Collection[str]) -> str:
         """Return the Linux-style command for a shell.

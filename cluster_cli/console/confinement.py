@@ -21,6 +21,7 @@ from clussvc.admin.packages import discovery
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import CommandFailed
+from clussvc.resources.manifests import PACKAGES
 
 _GUARDED: Final = ("open", "os.", "subprocess.", "sqlite3.", "ctypes.dlopen", "_thread.start", "socket.")
 """The beginnings of the names of the audit events that are refused, unless :func:`_is_allowed` makes an exception."""
@@ -57,8 +58,10 @@ def take_standard_streams() -> tuple[TextIO, TextIO]:
 def confined(socket_path: str, directory: Path | None) -> Iterator[None]:
     """Let this thread only connect to the service, use the files in ``directory``, and read our code and templates."""
     _install_hook()
-    packages = [discovery.directory_of(one) for one in discovery.manifests(fresh=True) if not one.problem]
-    _thread.reach = _Reach(socket_path, directory, (_PACKAGE, templates.SHIPPED, templates.ADDED, *packages))
+    packages = [discovery.directory_of(one) for one in PACKAGES.manifests(fresh=True) if not one.problem]
+    _thread.reach = _Reach(
+        socket_path, directory, (_PACKAGE, templates.ADDED, *templates.Templates(PACKAGES).directories(), *packages)
+    )
     try:
         yield
     finally:

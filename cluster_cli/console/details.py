@@ -16,6 +16,7 @@ from clussvc.plugin.commands import cards
 from clussvc.plugin.commands.cards import Card, Cell
 from clussvc.plugin.commands.session import CommandFailed
 from clussvc.plugin.replica_admin import requests as replica_requests
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli.console.action_forms import forms_of
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import PageSession
@@ -28,7 +29,7 @@ def describe(session: PageSession, kind: str, name: str, types: Sequence[str]) -
     details: dict[str, list[Any]] = {"cards": [], "commands": [], "problems": []}
     if kind == "resource":
         details["cards"] += map(_plain, _metrics_card(session, name))
-    for manifest in discovery.manifests(fresh=True):
+    for manifest in PACKAGES.manifests(fresh=True):
         applies = any(map(manifest.has_type, types)) or (
             manifest.word == "replica" and _has_replicas(session, kind, name)
         )

@@ -13,13 +13,13 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final, Literal
 
 from clussvc import api
-from clussvc.admin.packages import discovery
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS, split_entry
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import Session
+from clussvc.resources.manifests import PACKAGES
 
 Control = Literal["text", "number", "flag", "choice", "list", "secret", "entries"]
 """``entries`` is a secret list whose items have names, by which they are changed one by one."""
@@ -114,8 +114,8 @@ def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]
     ("type"), or the fields of the common properties of a kind of object.
     """
     if kind == "template":
-        discovery.installed(fresh=True)
-        offered = {template.name: template for template in templates.current_templates()}
+        PACKAGES.installed(fresh=True)
+        offered = {template.name: template for template in templates.Templates(PACKAGES).current()}
         return [_template(offered[name]) for name in dict.fromkeys((*templates.FIRST, *offered)) if name in offered]
     if kind == "types":
         types = session.call(api.resource_type.types())

@@ -13,8 +13,9 @@ from clussvc.api.support.arguments import Shown
 from clussvc.api.support.roles import Role
 from clussvc.model.security.risks import Risk, risks_report, unaccepted
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands.session import CommandFailed, Session, WhatIfStop
+from clussvc.plugin.commands.session import CommandFailed, WhatIfStop
 from cluster_cli.console.confinement import only_in_a_terminal
+from cluster_cli.session import ProgramSession
 
 _NOT_IN_BATCHES: Final = (api.cluster.set_quorum, api.cluster.set_witness, api.cluster.set_witness_store)
 """The changes of quorum, which need a log entry of their own. Their values are compared just before."""
@@ -35,7 +36,7 @@ class OperationRuns(Exception):
         self.number = number
 
 
-class PageSession(Session):
+class PageSession(ProgramSession):
     """Acts on behalf of a signed-in user, whose role the service checks.
 
     It accepts only the risks that the dialog has shown. The refusal of another one makes the dialog show that too.
@@ -58,6 +59,7 @@ class PageSession(Session):
 
     def ask(self, object_: str, method: str, *arguments: Any) -> Any:
         """Run a query that a page has named. Those that give out credentials, or belong to the console, are refused."""
+        self.packages.load_requests()
         declared = api.find(object_, method)
         if not isinstance(declared, QueryType) or declared.nature not in ("read", "action"):
             raise unknown_request()

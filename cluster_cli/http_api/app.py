@@ -14,10 +14,10 @@ import falcon
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
-from clussvc.admin.packages import discovery
 from clussvc.api.requests import StartType
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands.session import CommandFailed
+from clussvc.resources.manifests import PACKAGES
 from clussvc.system.http_server import Request, Response
 from cluster_cli.console.slots import Slots
 from cluster_cli.http_api import events, openapi, uploads, wsgi
@@ -138,7 +138,7 @@ def _serve_package(
 ) -> None:
     """Serve a route of an installed package, whose code is loaded for its first authenticated request."""
     prefix = request.path.removeprefix(f"{BASE}/").partition("/")[0]
-    if not any(manifest.word.replace("-", "_") == prefix for manifest in discovery.installed(fresh=True)):
+    if not any(manifest.word.replace("-", "_") == prefix for manifest in PACKAGES.installed(fresh=True)):
         raise falcon.HTTPRouteNotFound
     service.authenticate(request)
     route = find_route(request.path.removeprefix(f"{BASE}/"))

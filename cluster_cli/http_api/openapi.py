@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from clussvc import __version__
-from clussvc.admin.packages import discovery
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli.http_api import events
 from cluster_cli.http_api.errors import STATUSES, Error
 from cluster_cli.http_api.routes import BASE, Route, package_routes, routes
@@ -46,7 +46,7 @@ _STREAM: Final = (
 def document() -> Schema:
     """Return the document. It leaves out the packages that are broken, or that do not load within a moment."""
     served = tuple(routes().values())
-    for manifest in discovery.installed(fresh=True):
+    for manifest in PACKAGES.installed(fresh=True):
         try:
             added = tuple(package_routes(manifest, LOAD_WAIT_S).values())
             json.dumps(_document(added))

@@ -20,7 +20,6 @@ from typing import Annotated, Any, Final, NamedTuple, Union, get_args, get_origi
 
 import msgspec
 
-from clussvc import api
 from clussvc.admin.packages import discovery, guard
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.requests import DECLARED, WORDS, Change, ChangeType, Declaration, QueryType, Start, StartType
@@ -29,7 +28,7 @@ from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message, encodable
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS, split_entry
 from clussvc.model.user_input.units import FLAGS
-from clussvc.resources.manifests import BUILT_IN
+from clussvc.resources.manifests import BUILT_IN, PACKAGES
 from cluster_cli.http_api.errors import bad_argument
 
 BASE: Final = "/api/v1"
@@ -185,7 +184,7 @@ class Route:
 def routes() -> dict[str, Route]:
     """Return the served requests of this release by name, such as ``group/move``."""
     prefixes = WORDS | {manifest.object: manifest.word for manifest in BUILT_IN}
-    served = (Route(one, prefixes[one.object]) for one in api.declarations() if one.nature != "console")
+    served = (Route(one, prefixes[one.object]) for one in PACKAGES.declarations() if one.nature != "console")
     return {route.name: route for route in served}
 
 
@@ -208,7 +207,7 @@ def find_route(name: str) -> Route | None:
     """Return the route with that name, of this release or of an installed package. Raises ClusterError."""
     if name in routes():
         return routes()[name]
-    for manifest in discovery.installed(fresh=True):
+    for manifest in PACKAGES.installed(fresh=True):
         if name.startswith(f"{manifest.word.replace('-', '_')}/"):
             return package_routes(manifest).get(name)
     return None

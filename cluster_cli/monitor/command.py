@@ -12,6 +12,7 @@ from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from cluster_cli.monitor.feed import Feed
 from cluster_cli.monitor.layout import plain
+from cluster_cli.session import ProgramSession
 
 
 def run(session: Session, explain: Callable[[str], str], *, once: bool) -> Screen:
@@ -37,7 +38,7 @@ def _run_live(session: Session, explain: Callable[[str], str]) -> bool:
             return str(problem)
 
     # The feed needs its own connection, because it always has a long poll open.
-    feed = Feed(Session(target=session.target, socket_path=session.socket_path))
+    feed = Feed(ProgramSession(target=session.target, socket_path=session.socket_path))
     feed.start()
     try:
         Terminal(feed, explained).run()

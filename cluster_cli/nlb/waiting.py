@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_CANCELLED, CommandFailed, Session
-from cluster_cli import commands
 from cluster_cli.nlb.syntax import NlbInvocation
 
 POLL_INTERVAL_S: Final = 0.4
@@ -39,7 +39,7 @@ def delete(invocation: NlbInvocation, session: Session) -> Screen:
     whole_group = "all" in invocation.options
     plan = session.call(api.nlb.deletion(invocation.args[0], whole_group))
     session.confirmed = "yes" in invocation.options
-    commands.operation.complete(session, api.nlb.stop_and_delete(plan["name"], whole_group))
+    operations.complete(session, api.nlb.stop_and_delete(plan["name"], whole_group))
     return deleted(plan)
 
 

@@ -8,6 +8,7 @@ import click
 
 from clussvc.plugin.commands import kinds
 from clussvc.plugin.commands.declaration import Command, Parameter
+from cluster_cli.commands.catalogue import run_command
 from cluster_cli.verbs.session import LinuxSession
 from cluster_cli.verbs.words import COMMON
 
@@ -24,7 +25,7 @@ class Parser(click.Command):
     def invoke(self, ctx: click.Context) -> int:
         common = {parameter.name: ctx.params[parameter.name] for parameter in COMMON[self.declared.effect]}
         session = LinuxSession({**common, "output": common["output"] or "text"})
-        return session.finish(lambda: self.declared.call(session, ctx.params))
+        return session.finish(lambda: run_command(self.declared, session, ctx.params))
 
 
 class _Type(click.types.StringParamType):

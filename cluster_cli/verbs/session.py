@@ -11,11 +11,12 @@ from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.plugin.commands.output.screen import Screen
-from clussvc.plugin.commands.session import FAILURES, STATUS_PENDING, Session, UsageError, report_of
+from clussvc.plugin.commands.session import FAILURES, STATUS_PENDING, UsageError, report_of
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
 from cluster_cli.commands.services import running
 from cluster_cli.output import render, terminal
+from cluster_cli.session import ProgramSession
 from cluster_cli.verbs import errors, waiting
 from cluster_cli.verbs.errors import ExitCode
 from cluster_cli.verbs.progress import Progress
@@ -23,7 +24,7 @@ from cluster_cli.verbs.progress import Progress
 DETAIL_TIMEOUT_S: Final = 1.0
 
 
-class LinuxSession(Session):
+class LinuxSession(ProgramSession):
     """A session with the common options of the Linux style."""
 
     def __init__(self, common: Mapping[str, Any]) -> None:

@@ -19,6 +19,7 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.admin.console_sessions import ConsoleSessions
+from clussvc.admin.packages import discovery
 from clussvc.groups.planning.planner import plan
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Interface, Resource
@@ -39,12 +40,13 @@ from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, 
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.hook_runner import run_hook
 from clussvc.plugin.types.config_check import run_check
 from clussvc.quorum.membership.regroup import next_eviction
 from clussvc.quorum.membership.timing_advice import TimingMeasured
-from clussvc.resources.catalogue import built_in_declarations, is_built_in_name
+from clussvc.resources.catalogue import built_in_declarations, installed_types, is_built_in_name
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.resource_types.packages import Packages
 from clussvc.service.resource_types.problem_cache import ProblemCache
@@ -168,16 +170,16 @@ class FakeAccess:
     def call_hook(self, config, call):
         if not is_built_in_name(call.type):
             return [Answer()] * len(call.resources)
-        return run_hook(TypeCatalogue().find(call.type), config, call)
+        return run_hook(installed_types().find(call.type), config, call)
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> Sequence[Sequence[str]]:
-        catalogue, built_in = TypeCatalogue(), {each.name for each in self._types}
+        catalogue, built_in = installed_types(), {each.name for each in self._types}
         return [catalogue.find(name).claims(values) if name in built_in else () for name, values in questions]
 
     def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         if any(each.name == type_name for each in self.packages):
             return () if str(values["Path"]).startswith("/") else ("Path is not absolute",)
-        return TypeCatalogue().find(type_name).check(values)
+        return installed_types().find(type_name).check(values)
 
     protects_disks = True
     """Whether all shared disks have reservations."""
@@ -187,7 +189,7 @@ class FakeAccess:
         claims = self.config().types[check.type.casefold()].declaration.claims if self.config().types else ()
         if "device" in check.values or any(claim.kind == "disk" for claim in claims):
             return (Remark.PROTECTED.encode(""),) if self.protects_disks else ()
-        return run_check(TypeCatalogue().find(check.type), check) if check.type == "Generic Script" else ()
+        return run_check(installed_types().find(check.type), check) if check.type == "Generic Script" else ()
 
     def inquire(self, question, nodes=()):
         """Reply as healthy nodes would, except for the values in ``replies``."""
@@ -396,6 +398,14 @@ class FakeAccess:
 
     def certificate_ends(self) -> Mapping[str, str]:
         return {"authority": "2035-12-30", "NODE1": "2035-12-30"}
+
+    def packages(self) -> discovery.Packages:
+        """Return the packages of this installation."""
+        return PACKAGES
+
+    def handlers(self) -> Mapping[str, type[Any]]:
+        """Return the handler classes of this installation."""
+        return HANDLERS
 
     def shortcomings(self) -> tuple[str, ...]:
         return self.missing

@@ -16,11 +16,11 @@ from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import Change, Query
 from clussvc.consensus.transport.authority import Authority, new_signing_request
-from clussvc.plugin.commands.session import Session
 from cluster_cli.cluster_exe.execution import run_command
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.console.main import Console
 from cluster_cli.console.tokens import Grant
+from cluster_cli.session import ProgramSession
 from tests.cli.fake_access import FakeAccess
 from tests.lab.browser import CHROMIUM, DESKTOP, TIMEOUT_MS
 
@@ -46,12 +46,12 @@ class FakeConsole:
 
     def command(self, *words: str) -> Any:
         """Run a ``cluster`` command beside the console, and return its data."""
-        with contextlib.closing(Session(socket_path=self.socket, json=True)) as session:
+        with contextlib.closing(ProgramSession(socket_path=self.socket, json=True)) as session:
             return run_command(parse(words), session).data
 
     def query(self, object_: str, method: str, *args: Any) -> Any:
         """Call a method of the API beside the console."""
-        with contextlib.closing(Session(socket_path=self.socket, json=True)) as session:
+        with contextlib.closing(ProgramSession(socket_path=self.socket, json=True)) as session:
             return session.call(Query(object_, method, args, {}))
 
     def add_groups(self, names: Iterable[str]) -> None:
@@ -63,7 +63,7 @@ class FakeConsole:
 
     def change_many(self, changes: list[Change]) -> None:
         """Make many changes beside the console, in batches."""
-        with contextlib.closing(Session(socket_path=self.socket, accepted={"all"})) as session:
+        with contextlib.closing(ProgramSession(socket_path=self.socket, accepted={"all"})) as session:
             session.change_many(changes)
 
 

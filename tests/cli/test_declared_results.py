@@ -12,17 +12,18 @@ import msgspec
 import pytest
 
 from clussvc import api
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import Plain, QueryType, declaration_of, plain
 from clussvc.api.support.signatures import argument_types, type_hints
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from clussvc.service.workers.sampler import Sampler
 from tests.cli.declared_results import validate
 from tests.cli.fake_access import FakeAccess
 from tests.cli.test_screens import play
 
-QUERIES = [declaration for declaration in api.declarations() if isinstance(declaration, QueryType)]
+QUERIES = [declaration for declaration in PACKAGES.declarations() if isinstance(declaration, QueryType)]
 QUERIES = [query for query in QUERIES if query not in (api.patch.job, api.patch.report)]  # They need a patch run.
 QUERIES.remove(api.deployment.start_hook)  # Only an operation may call it.
 
@@ -221,7 +222,7 @@ def classes_in(hint, known):
 
 
 def test_all_types_have_schemas_with_unique_names():
-    hints = [hint for declaration in api.declarations() for hint in type_hints(declaration).values()]
+    hints = [hint for declaration in PACKAGES.declarations() for hint in type_hints(declaration).values()]
     _, components = msgspec.json.schema_components(hints)
     classes = set()
     for hint in hints:
@@ -236,7 +237,7 @@ def test_all_types_have_schemas_with_unique_names():
 
 
 def test_argument_types_are_the_declared_ones():
-    for declaration in api.declarations():
+    for declaration in PACKAGES.declarations():
         assert argument_types(declaration).items() < type_hints(declaration).items()
 
 

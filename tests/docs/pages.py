@@ -55,3 +55,11 @@ def tables(path: Path) -> Iterator[tuple[list[str], list[list[str]]]]:
 def table_rows(path: Path, *columns: str) -> list[list[str]]:
     """Return the rows of all tables whose header starts with these columns."""
     return [row for header, rows in tables(path) if header[: len(columns)] == [*columns] for row in rows]
+
+
+_COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
+
+
+def hand_written(path: Path) -> str:
+    """Return the text of a page without its comments and generated parts."""
+    return _COMMENT.sub("", GENERATED.sub("", path.read_text()))

@@ -14,6 +14,7 @@ from clussvc.model.properties import find_property
 from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.plugin.commands import templates
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.manifests import PACKAGES
 from clussvc.service.main import _parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config
@@ -84,7 +85,7 @@ def check_linux_style(arguments: list[str]) -> None:
         for each in given["settings"]:
             assert info.extensible or info.property_named(each.name) or find_property("resource", each.name), each.name
     if line.path == ("group", "create") and given["template"]:
-        values = templates.find_template(given["template"]).values
+        values = templates.Templates(PACKAGES).find(given["template"]).values
         assert all(each.name in values or find_property("group", each.name) for each in given["settings"])
 
 

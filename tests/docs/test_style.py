@@ -7,29 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.pages import DOCS, PAGES, code_blocks, page_id, prose, table_rows, tables
-from tests.docs.word_count import hand_written, hand_written_words
+from tests.docs.pages import DOCS, PAGES, code_blocks, hand_written, page_id, prose, table_rows, tables
 
 FORMATS = DOCS / "internals" / "formats.md"
 RELEASE_PAGES = (DOCS / "releases.md", FORMATS)
 
 CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
-
-WORDS_MAX = 84_989
-"""Of the hand-written manual: a tenth more than 0.4.0 had. Before you raise it, look for what is said twice."""
-
-SEARCH_TERMS = (
-    "high availability", "split brain", "STONITH", "maintenance mode", "rolling upgrade", "troubleshooting", "dry run",
-    "disaster recovery", "rollback", "audit", "synchronous replication", "floating IP", "notification", "uninstall",
-    "licence", "backoff", "gratuitous ARP", "fail count", "RBAC", "replication lag", "stop timeout",
-    "single point of failure", "virtual IP", "active/passive", "colocation", "anti-affinity", "RPO", "SBD",
-)  # fmt: skip
-
-
-@pytest.mark.parametrize("term", SEARCH_TERMS)
-def test_usual_term_can_be_found(term: str) -> None:
-    assert any(term.casefold() in " ".join(prose(path).casefold().split()) for path in DOCS.rglob("*.md"))
 
 
 @pytest.mark.parametrize("path", PAGES, ids=page_id)
@@ -80,10 +64,6 @@ def test_only_the_release_pages_remark_on_functional_levels() -> None:
     allowed = {"releases.md", "rolling-upgrade.md", "from-windows.md", "formats.md"}
     pages = [path for path in DOCS.rglob("*.md") if path.name not in allowed]
     assert [] == [page_id(path) for path in pages if re.search(r"(?i)functional\s+level", hand_written(path))]
-
-
-def test_manual_stays_short() -> None:
-    assert sum(map(hand_written_words, DOCS.rglob("*.md"))) <= WORDS_MAX, "see python -m tests.docs.word_count"
 
 
 @pytest.mark.parametrize("path", PAGES, ids=page_id)

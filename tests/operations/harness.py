@@ -16,13 +16,13 @@ from pathlib import Path
 import click.testing
 
 from clussvc import api
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.operations.in_service import HandlerConnection, ServiceDriver
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.engine.cluster import Failed, Interrupted
 from clussvc.api.requests import Query
 from clussvc.model.operations import running
+from clussvc.service.features import HANDLERS
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 

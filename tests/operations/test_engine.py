@@ -13,7 +13,6 @@ from clussvc import api
 from clussvc.admin.client import connect
 from clussvc.admin.document import document_of
 from clussvc.admin.handlers.operation import start_method
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.operations import client as operations
 from clussvc.admin.operations.in_client import ClientDriver
 from clussvc.admin.roles import Role
@@ -25,6 +24,7 @@ from clussvc.consensus.database import rows
 from clussvc.model.operations import FINISHED_KEPT
 from clussvc.model.security.risks import ALL
 from clussvc.service.backups.recovery import _quiesced
+from clussvc.service.features import HANDLERS
 from clussvc.system import codec
 from tests.cli.declared_results import validate
 from tests.operations.harness import World, cancel, run_command

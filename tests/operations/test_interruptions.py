@@ -5,8 +5,8 @@ import pkgutil
 
 import pytest
 
-from clussvc import api
 from clussvc.api.requests import StartType, declaration_of
+from clussvc.resources.manifests import PACKAGES
 from tests.operations import scenarios
 from tests.operations.harness import FAULTS, Scenario, cancel, run_with_fault
 
@@ -25,7 +25,7 @@ SCENARIOS = [
 
 
 def test_every_kind_has_a_scenario():
-    kinds = {declared.name for declared in api.declarations() if isinstance(declared, StartType)}
+    kinds = {declared.name for declared in PACKAGES.declarations() if isinstance(declared, StartType)}
 
     assert {declaration_of(scenario().start()).name for scenario in SCENARIOS} == kinds
 

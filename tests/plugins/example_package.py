@@ -11,13 +11,14 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
-from clussvc.admin.handlers.registry import HANDLERS
-from clussvc.admin.packages import discovery, guard
+from clussvc.admin.packages import guard
 from clussvc.api.requests import DECLARED, plain
 from clussvc.plugin.commands import actions, cards, declaration
 from clussvc.plugin.metrics import local_metrics
 from clussvc.plugin.types.type_info import declaration_of
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from clussvc.service.queries.jobs import answer_job
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
@@ -42,12 +43,12 @@ def installed(site, monkeypatch):
     with monkeypatch.context() as patch:
         patch.syspath_prepend(site)
         patch.setenv("PYTHONPATH", str(site), prepend=os.pathsep)
-        discovery.installed(fresh=True)
+        PACKAGES.installed(fresh=True)
         try:
             yield site / "clussvc_journal"
         finally:
             forget()
-    discovery.installed(fresh=True)
+    PACKAGES.installed(fresh=True)
 
 
 def forget():

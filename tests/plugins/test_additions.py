@@ -14,10 +14,9 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from clussvc import api
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.metrics.server import _MetricsSource
 from clussvc.admin.operations.in_service import HandlerConnection
-from clussvc.admin.packages import discovery, guard
+from clussvc.admin.packages import guard
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.engine.cluster import Cluster, Failed
@@ -25,6 +24,8 @@ from clussvc.api.engine.jobs import run_job
 from clussvc.api.requests import Query
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.metrics import counter, gauge, local_metrics, publish_metrics
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from clussvc.service.resource_types.package_check import package_problems
 from cluster_cli import completion
 from cluster_cli.console.session import PageSession
@@ -218,7 +219,7 @@ def test_a_result_without_a_schema_leaves_only_its_package_out_of_the_document(p
 def test_a_broken_part_fails_only_the_commands_of_its_package(cluster, package, name, text, cause):
     (package / name).write_text(text)
     (package / "templates/journal.toml").write_text("description = ")
-    discovery.installed(fresh=True)
+    PACKAGES.installed(fresh=True)
 
     failed = cluster.command(COMMANDS[2])
 
@@ -255,7 +256,7 @@ def join_calls():
 
 
 def give_up(function):
-    manifest = next(manifest for manifest in discovery.manifests(fresh=True) if manifest.word == "journal")
+    manifest = next(manifest for manifest in PACKAGES.manifests(fresh=True) if manifest.word == "journal")
     with pytest.raises(ClusterError, match="did not respond"):
         guard.call(manifest, function, limit_s=0.01)
 
@@ -345,7 +346,7 @@ def test_a_package_leaves_other_resources_alone(cluster):
 
 
 def test_a_job_is_looked_up_in_the_package_of_its_caller(cluster):
-    other = discovery.manifest_of("journal")._replace(word="other")
+    other = PACKAGES.manifest_of("journal")._replace(word="other")
 
     with pytest.raises(Failed, match="'other'"):
         guard.call(other, lambda: run_job(acting_as(cluster, Role.ADMINISTRATOR), NAME, "inspect"))

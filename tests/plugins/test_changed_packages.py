@@ -9,7 +9,8 @@ import sys
 import pytest
 
 from clussvc.admin.packages import discovery
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import installed_types
+from clussvc.resources.manifests import PACKAGES
 
 SOURCE = """
 from clussvc.plugin.types import ResourceType, ResourceTypeInfo
@@ -41,15 +42,15 @@ def source(tmp_path, monkeypatch):
 
 
 def test_a_running_monitor_finds_the_type_of_an_editable_install(source):
-    assert TypeCatalogue().find("Edited").info.name == "Edited"
+    assert installed_types().find("Edited").info.name == "Edited"
 
 
 def test_a_running_service_finds_the_manifest_of_an_editable_install(source):
-    assert discovery.manifest_of("edited").types == ("Edited",)
+    assert PACKAGES.manifest_of("edited").types == ("Edited",)
 
 
 def test_a_loaded_type_is_outdated_by_a_changed_file_but_not_by_a_removed_one(source):
-    catalogue = TypeCatalogue()
+    catalogue = installed_types()
     catalogue.find("Edited")
     assert not catalogue.outdated()
     os.utime(source, (1, 1))

@@ -8,6 +8,7 @@ import pytest
 from clussvc.plugin.commands import templates
 from clussvc.plugin.replication import RebuildableType
 from clussvc.plugin.sdk.catalogue import _checked
+from clussvc.resources.manifests import PACKAGES
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGES = sorted(DOCS.glob("plugins/*.md"))
@@ -33,7 +34,7 @@ def test_the_example_of_the_template_format_works(tmp_path, monkeypatch):
     (tmp_path / "motd.toml").write_text(re.search(r"```toml\n(.*?)```", page, re.S)[1])
     monkeypatch.setattr(templates, "ADDED", tmp_path)
 
-    changes = templates.find_template("motd").resources_for("WWW", {"address": "192.0.2.50/24"})
+    changes = templates.Templates(PACKAGES).find("motd").resources_for("WWW", {"address": "192.0.2.50/24"})
 
     assert ["create", "create", "add_dependency"] == [change.method for change in changes]
 

@@ -19,7 +19,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import installed_types
 from clussvc.service.resource_types import problem_cache, registration
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.problem_cache import ProblemCache
@@ -187,7 +187,7 @@ def test_a_node_notices_that_a_package_was_installed(tmp_path, inspector, monkey
 
 def test_running_resources_outlast_the_removal_of_their_package(tmp_path, inspector):
     add(tmp_path, "Gone")
-    monitor, world = TypeCatalogue(), world_with(declared("Gone"))
+    monitor, world = installed_types(), world_with(declared("Gone"))
     loaded = monitor.find("Gone")
     del sys.modules["plug_gone"]
     running = replace(world.config.resources["Gone 1"], state=ResourceState.ONLINE)
@@ -200,7 +200,7 @@ def test_running_resources_outlast_the_removal_of_their_package(tmp_path, inspec
     assert "is no longer installed" in status(world.config)["Gone"] and not world.node(N1).lacking
     assert loaded is monitor.find("Gone"), "the monitor can still clean up"
     with pytest.raises(ClusterError, match="not installed"):
-        TypeCatalogue().find("Gone")
+        installed_types().find("Gone")
 
 
 @pytest.mark.suite("cluster")

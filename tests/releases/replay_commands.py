@@ -13,8 +13,8 @@ import tempfile
 from pathlib import Path
 
 from clussvc.admin.client import ClusterClient
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.server import AdminServer
+from clussvc.service.features import HANDLERS
 from tests.cli import fake_access, test_screens
 
 

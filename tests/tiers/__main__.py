@@ -24,16 +24,6 @@ from tests.tiers.suites import SUITES, TIERS, Suite, select
 from tests.tiers.summary import summary
 
 ROOT = Path(__file__).resolve().parents[2]
-USAGE = """\
-Usage: script/test [TIER or SUITE ...]   the tier "default" if none is named; "all" runs every suite
-       script/test oldest --minutes N    the suites that have waited longest for a pass and fit into N minutes
-       script/test SWEEP --minutes N     fuzz, soak, torture or mirror-soak with another time budget
-       script/test SUITE ARGUMENTS       the arguments go to pytest, or to the suite's script
-       script/test PYTEST-ARGUMENTS      any tests, such as tests/unit/system/test_codec.py
-
-An interrupted run continues when you repeat the command, unless the source has changed or you add --restart.
-A whole pass of a committed source is recorded in tests/passes.jsonl, unless you name nothing or add --no-record.
-"""
 
 
 def _work_directory() -> Path:
@@ -128,9 +118,6 @@ def _report(runs: list[SuiteRun], work: Path) -> int:
 
 
 def main(words: list[str]) -> int:
-    if words in (["--help"], ["-h"], ["--list"]):
-        print(USAGE, *(f"{suite.tier:<9}{suite.name:<21}{suite.contents}" for suite in SUITES), sep="\n")
-        return 0
     flags = {"--restart", "--no-record"}.intersection(words)
     words = [word for word in words if word not in flags]
     if not words:

@@ -10,7 +10,6 @@ from typing import Final, cast
 
 from benchmarks.peers.placement.situation import PROMOTED, Placement
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
 from clussvc.api.requests import Change
 from clussvc.groups.planning.planner import plan
@@ -22,6 +21,7 @@ from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.service.features import HANDLERS
 from clussvc.state import updates
 from clussvc.state.apply.entry import apply
 from clussvc.state.constraints.availability import stopping_dependents

@@ -357,6 +357,8 @@ class Handler:
 
     manifest: ClassVar[Manifest | None] = None
     """The package that the object belongs to."""
+    operations_module: ClassVar[str] = ""
+    """The module with the plans and steps of the operations that name none."""
 
     def __init__(self, access: ClusterAccess, caller: Caller, kinds: Mapping[str, type[Handler]]) -> None:
         """``kinds`` has all handler classes by object name, for batches that span several objects."""

@@ -455,14 +455,14 @@ class ClusterHandler(Handler):
             outages = expected_outages(config, groups, wall_ms())
             return replace(found, unchecked=unchecked, outages=tuple(outages.values()))
 
-        return encoded(tolerance(assess(self.config, self.access.view()), analyze))
+        return encoded(tolerance(assess(self.access, self.config, self.access.view()), analyze))
 
     @answers(api.cluster.next_page)
     def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> ClusterPage:
         self._wait_for_change(index, holds_quorum)
         view, config = self.access.view(), self.config
         changed = view.index != index or _may_differ_from_log(view)
-        page = overview(assess(config, view), lines_max=PAGE_LINES, matching=matching) if changed else None
+        page = overview(assess(self.access, config, view), lines_max=PAGE_LINES, matching=matching) if changed else None
         return {**dto.cluster_of(config, view), "page": page}
 
     @answers(api.cluster.next_status)
@@ -484,7 +484,7 @@ class ClusterHandler(Handler):
         view, config = self.access.view(), self.config
         page = None
         if view.index != unless or _may_differ_from_log(view):
-            outlook = recent_tolerance(self.access, config, found := assess(config, view))
+            outlook = recent_tolerance(self.access, config, found := assess(self.access, config, view))
             page = overview(found, lines_max=lines)
             page["any_node_may_fail"] = encoded(outlook)
         return {**dto.cluster_of(config, view), "page": page}

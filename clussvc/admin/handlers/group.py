@@ -68,7 +68,7 @@ class GroupHandler(Handler):
     @answers(api.group.status)
     def status(self, name: str | None = None, node: str | None = None) -> list[GroupRow]:
         owner, named = self.node(node).id if node else None, self.group(name) if name else None
-        found = assess(self.config, view := self.access.view())
+        found = assess(self.access, self.config, view := self.access.view())
         config, members = found.config, found.config.resources_by_group()
         groups = [config.groups.get(named.id, named)] if named else without_instances(config.groups.values())
         rows = []

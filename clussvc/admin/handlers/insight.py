@@ -178,7 +178,7 @@ class InsightHandler(Handler):
     def _assess_object(self, target: Group | Resource | Node | Network, *, with_readiness: bool) -> Assessment:
         config = self.config
         if isinstance(target, Node | Network):
-            return assess(config, self.access.view())
+            return assess(self.access, config, self.access.view())
         group, probes = target if isinstance(target, Group) else config.groups[target.group], NO_PROBES
         if is_current(self.access.view()):
             config = recheck_unready(self.access, config, group)
@@ -322,7 +322,9 @@ class InsightHandler(Handler):
         lines = (line for log in self._evidence.logs(since_ms, wall_ms()).values() for line in log)
         problems, view = list(patterns.diagnose(history, lines)), self.access.view()
         if view.network_fault and not view.holds_quorum:
-            lasting = [problem for problem in assess(self.config, view).problems if problem.code == "no-quorum"]
+            lasting = [
+                problem for problem in assess(self.access, self.config, view).problems if problem.code == "no-quorum"
+            ]
             problems[:0] = (replace(problem, area="network") for problem in lasting)
         return [*map(finding_row, problems)]
 

@@ -345,7 +345,7 @@ class NlbHandler(Handler):
         resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
         instance, invalid = self._read(resource)
         config, statuses = self.config, host_statuses(self.access, resource, instance)
-        assessment = assess(config, self.access.view())
+        assessment = assess(self.access, config, self.access.view())
         is_autonomous = config.groups[resource.group].autonomous
         if is_autonomous and not assessment.is_current:
             config = config_without_quorum(config, assessment.view, resource, statuses)

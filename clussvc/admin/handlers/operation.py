@@ -177,8 +177,10 @@ def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan:
     from clussvc.admin.operations.in_service import HandlerConnection, load_kind
     from clussvc.admin.packages import guard
     from clussvc.api.engine.cluster import Failed
+    from clussvc.api.engine.kind import kind_of
 
     manifest = load_kind(declared.name, handler.kinds)
+    module = handler.kinds[declared.object].operations_module
     access = handler.access
     caller = handler.caller
     if deploy_tokens.is_granted(caller, declared):
@@ -197,7 +199,7 @@ def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan:
     try:
         for kind in ("resource", "group"):
             _require_own(handler.config, manifest, kind, str(arguments.get(kind, "")))
-        return guard.call(manifest, lambda: plan(connection, declared, arguments, lock))
+        return guard.call(manifest, lambda: plan(connection, kind_of(declared, module), arguments, lock))
     except Failed as failed:
         raise Refused(failed.report) from None
 

@@ -19,38 +19,49 @@ from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
 from clussvc.admin.handlers.operation import OperationHandler, start_method
-from clussvc.admin.handlers.package import PackageHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.handlers.self_fence import SelfFenceHandler
 from clussvc.admin.packages import discovery
+from clussvc.admin.packages.discovery import Packages
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Caller
-from clussvc.api.requests import DECLARED, StartType
-from clussvc.rollouts.deployment.handler.api_object import DeploymentHandler
-from clussvc.rollouts.patching.handler import PatchHandler
+from clussvc.api.requests import DECLARED, MODULES, StartType
 
 
-class _HandlerClasses(dict[str, type[Handler]]):
-    """Loads the class of a package when it is first used. Raises KeyError, or ClusterError for a broken package."""
+class HandlerClasses(dict[str, type[Handler]]):
+    """The handler classes by Pyro5 object name.
+
+    That of a package is loaded when it is first used. Raises KeyError, or ClusterError for a broken package.
+    """
+
+    def __init__(self, packages: Packages, package_base: type[Handler], features: Mapping[str, type[Handler]]) -> None:
+        """``features`` has the handlers of the objects in :mod:`clussvc.api` that higher floors implement.
+
+        ``package_base`` is the class from which those of packages derive.
+        """
+        super().__init__({name: _with_starts(name, kind) for name, kind in {**_OWN, **features}.items()})
+        self._packages = packages
+        self._package_base = package_base
+        packages.load_requests()
 
     def __missing__(self, name: str) -> type[Handler]:
-        for manifest in discovery.manifests(fresh=True):
+        for manifest in self._packages.manifests(fresh=True):
             if name and manifest.object == name:
-                return self.setdefault(name, _with_starts(name, _class_of(manifest)))
+                return self.setdefault(name, _with_starts(name, _class_of(manifest, self._package_base)))
         raise KeyError(name)
 
 
-def _class_of(manifest: Manifest) -> type[Handler]:
+def _class_of(manifest: Manifest, base: type[Handler]) -> type[Handler]:
     from clussvc.admin.packages import guard
 
     guard.load(manifest, f"{manifest.package}.requests")
     if manifest.object not in DECLARED:
         raise discovery.broken(manifest, f"declares no request of the object {manifest.object}")
-    bases = [PackageHandler]
+    bases = [base]
     if discovery.has_part(manifest, "handler"):
         module = guard.load(manifest, f"{manifest.package}.handler")
-        bases = [kind for kind in PackageHandler.__subclasses__() if vars(module).get(kind.__name__) is kind]
+        bases = [kind for kind in base.__subclasses__() if vars(module).get(kind.__name__) is kind]
     if len(bases) != 1:
         raise discovery.broken(manifest, "needs exactly one subclass of PackageHandler in its module handler")
     answered = (
@@ -86,14 +97,11 @@ _OWN: Final[Mapping[str, type[Handler]]] = {
     "HttpApi": HttpApiHandler,
     "Token": TokenHandler,
     "Nlb": NlbHandler,
-    "Deployment": DeploymentHandler,
     "Operation": OperationHandler,
-    "Patch": PatchHandler,
 }
-HANDLERS: Final = _HandlerClasses({name: _with_starts(name, kind) for name, kind in _OWN.items()})
-"""The handler classes, by Pyro5 object name."""
 
 
 def make_handlers(access: ClusterAccess, caller: Caller) -> dict[str, Handler]:
     """Create the handlers for one connection, except those of packages."""
-    return {name: HANDLERS[name](access, caller, HANDLERS) for name in _OWN}
+    classes = access.handlers()
+    return {name: classes[name](access, caller, classes) for name in MODULES}

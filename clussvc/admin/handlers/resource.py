@@ -21,8 +21,8 @@ from clussvc.admin.checks.promotion import (
 )
 from clussvc.admin.checks.type_values import with_initial_values
 from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
-from clussvc.admin.handlers.package import ask_job
 from clussvc.admin.handlers.support import jobs, resource_logs
+from clussvc.admin.handlers.support.node_questions import ask_job
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,

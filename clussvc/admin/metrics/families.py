@@ -24,6 +24,7 @@ from clussvc.admin.metrics.nlb import HostStatuses, host_families
 from clussvc.admin.metrics.packages import exporter_families, published_families
 from clussvc.admin.metrics.replication import replication_families
 from clussvc.admin.metrics.status import health_families
+from clussvc.admin.packages.discovery import Packages
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import FAILED, indispensable_nodes, link_rows
@@ -53,6 +54,7 @@ class MetricsInput:
     losses: Mapping[NodeId, Sequence[str]]
     """For each node that is up, the reasons why its failure would not be tolerated."""
     tally: EventCounts
+    packages: Packages
     balancers: HostStatuses = field(default_factory=dict)
     connections: Sequence[ConnectionCounts] = ()
     published: Mapping[ResourceId, Sequence[Sample]] = field(default_factory=dict)
@@ -61,7 +63,7 @@ class MetricsInput:
 def families(data: MetricsInput) -> Iterator[Metric]:
     """Yield all metric families. Those of packages are left out if their names are taken."""
     taken = set()
-    for family in itertools.chain(_built_in(data), exporter_families(data.assessment)):
+    for family in itertools.chain(_built_in(data), exporter_families(data.packages, data.assessment)):
         if family.name not in taken:
             taken.add(family.name)
             yield family

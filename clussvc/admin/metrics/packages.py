@@ -11,13 +11,13 @@ from typing import Final, TypeVar
 from prometheus_client.core import Metric
 
 from clussvc.admin.packages import discovery, guard
+from clussvc.admin.packages.discovery import Packages
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.figures import Sample, running_on
-from clussvc.resources.manifests import BUILT_IN
 
 T = TypeVar("T")
 
@@ -26,11 +26,11 @@ EXPORTER_LIMIT_S: Final = 1.0
 log = logging.getLogger(__name__)
 
 
-def exporters(config: Config) -> list[Manifest]:
+def exporters(packages: Packages, config: Config) -> list[Manifest]:
     """Return the packages that have an exporter, and whose types the cluster uses."""
     used = {resource.type for resource in config.resources.values()}
     has_installed = any(registered.declaration.package for registered in config.types.values())
-    known = discovery.manifests(fresh=True) if has_installed else BUILT_IN
+    known = packages.manifests(fresh=True) if has_installed else packages.built_in
     in_use = (manifest for manifest in known if any(map(manifest.has_type, used)))
     return [manifest for manifest in in_use if discovery.has_part(manifest, "exporter")]
 
@@ -41,16 +41,16 @@ def ask_exporter(manifest: Manifest, question: Callable[[ModuleType], T]) -> T:
     return guard.call(manifest, lambda: question(exporter), limit_s=EXPORTER_LIMIT_S)
 
 
-def health_paths(config: Config) -> Iterator[str]:
+def health_paths(packages: Packages, config: Config) -> Iterator[str]:
     """Yield the description of the health checks of each exporter that has some, and works."""
-    for manifest in exporters(config):
+    for manifest in exporters(packages, config):
         with contextlib.suppress(ClusterError, AttributeError):
             yield ask_exporter(manifest, lambda exporter: str(exporter.PATHS))
 
 
-def exporter_families(assessment: Assessment) -> Iterator[Metric]:
+def exporter_families(packages: Packages, assessment: Assessment) -> Iterator[Metric]:
     """Yield the families of all exporters that work."""
-    for manifest in exporters(assessment.config):
+    for manifest in exporters(packages, assessment.config):
         try:
             families = ask_exporter(manifest, lambda exporter: list(exporter.metrics(assessment)))
             yield from (family for family in families if isinstance(family, Metric))

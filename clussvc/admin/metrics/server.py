@@ -107,15 +107,14 @@ class MetricsServer:
 
     def _health(self, path: str, query: str) -> health.HealthStatus:
         if path == "/":
-            return health.HealthStatus(
-                status=HTTPStatus.OK, because="\n".join([INDEX, *health_paths(self._access.config())])
-            )
+            paths = health_paths(self._access.packages(), self._access.config())
+            return health.HealthStatus(status=HTTPStatus.OK, because="\n".join([INDEX, *paths]))
         if path == "/health":
             return health.node_health(self._access.view())
         kind, _, name = path[1:].partition("/")
         if kind == "group" and name:
             return health.group_health(self._access.config(), self._access.view(), unquote(name, errors="strict"))
-        for manifest in exporters(self._access.config()):
+        for manifest in exporters(self._access.packages(), self._access.config()):
             if manifest.word == kind and ask_exporter(manifest, lambda exporter: hasattr(exporter, "health_check")):
                 answer: health.HealthStatus = ask_exporter(
                     manifest, lambda exporter: exporter.health_check(self._access, name, query)
@@ -145,6 +144,7 @@ class _MetricsSource:
             certificates=self._access.certificate_ends(),
             losses=self._outlook.node_failure_problems(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
             tally=self._tally,
+            packages=self._access.packages(),
             connections=self._access.connection_counts(),
             published=self._access.published_metrics() if can_act else {},
             balancers=local_host_statuses(self._access, config) if can_act else {},

@@ -19,6 +19,7 @@ from clussvc.admin.operations.in_client import ClientConnection, ClientDriver
 from clussvc.api.engine import planning
 from clussvc.api.engine.arguments import PACKED_BYTES_MAX, pack
 from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.kind import kind_of
 from clussvc.api.engine.rows import operation_row
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
 from clussvc.model.security.risks import Risk, RiskKind
@@ -53,9 +54,10 @@ def perform(
         row = client.send(start, request_id=request_id, reason=reason, accept=accept)
         started(row)
         return follow(client, row, limit_s=limit_s, show=show, until=until)
+    declared, arguments = _parts(start)
     with as_refusal():
         operation = planning.new_operation(
-            ClientConnection(client), *_parts(start), lambda _: None, accepted=accept, in_client=True
+            ClientConnection(client), kind_of(declared), arguments, lambda _: None, accepted=accept, in_client=True
         )
     return operation_row(ClientDriver(client, operation, reason or operation.description, show).run())
 

@@ -12,10 +12,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, Final, cast
 
+from clussvc import api
 from clussvc.admin.client import UNREACHABLE, ClusterClient, CommandRefused
 from clussvc.admin.endpoints import RECONNECT_PAUSE_S, RECONNECT_S, TRANSIENT
-from clussvc.admin.packages.scope import job_only_reads
 from clussvc.api.engine.cluster import Failed
+from clussvc.api.engine.jobs import only_reads
+from clussvc.api.engine.kind import find_kind
 from clussvc.api.engine.runner import run_to_end
 from clussvc.api.requests import Change, Query, R
 from clussvc.model.errors import ClusterError
@@ -83,7 +85,7 @@ class ClientDriver(ClientConnection):
         """Run the operation to its end. SIGINT, SIGTERM and SIGHUP cancel it; a second SIGINT abandons it."""
         notes = [*self._client.notes]
         with self._cancelled_by_signals():
-            run_to_end(self, traceback.print_exc)
+            run_to_end(self, find_kind(api.find(*self._operation.kind.split("."))), traceback.print_exc)
         self._client.notes[:] = notes  # The new ones describe intermediate steps.
         return self.record()
 
@@ -108,7 +110,7 @@ class ClientDriver(ClientConnection):
 
     def job_only_reads(self, name: str) -> bool:
         """Return whether a job changes nothing."""
-        return job_only_reads(name)
+        return only_reads(name, None)
 
     @contextlib.contextmanager
     def _cancelled_by_signals(self) -> Iterator[None]:

@@ -17,6 +17,7 @@ from clussvc.admin.packages import guard, scope
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.engine.cluster import Cancelled, Failed, Interrupted
+from clussvc.api.engine.kind import find_kind
 from clussvc.api.engine.leftovers import abandoned_progress
 from clussvc.api.engine.run import LINES_KEPT
 from clussvc.api.engine.runner import run_to_end
@@ -165,8 +166,10 @@ class ServiceDriver(HandlerConnection):
 
         if len(self._operation.packed_arguments) > _LARGE_PACKED_BYTES:
             LARGE_WORK.add(self)
+        object_, _, method = self._operation.kind.partition(".")
         try:
-            run_to_end(self, lambda: log.exception("operation.defect in %s", self._operation.kind), guarded)
+            kind = find_kind(api.find(object_, method), self._handlers[object_].operations_module)
+            run_to_end(self, kind, lambda: log.exception("operation.defect in %s", self._operation.kind), guarded)
         finally:
             LARGE_WORK.discard(self)
 
@@ -199,7 +202,7 @@ class ServiceDriver(HandlerConnection):
 
     def job_only_reads(self, name: str) -> bool:
         """Return whether a job changes nothing."""
-        return scope.job_only_reads(name)
+        return scope.job_only_reads(self._cluster.packages(), name)
 
     def wall_ms(self) -> int:
         """Return the wall-clock time."""

@@ -6,18 +6,18 @@ The entry points are read directly, because importing ``importlib.metadata`` wou
 from __future__ import annotations
 
 import contextlib
+import importlib
 import os
 import re
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc import api
 from clussvc.admin.packages.manifest import Manifest
-from clussvc.api.requests import MODULES
+from clussvc.api.requests import DECLARED, MODULES, Declaration
 from clussvc.model.errors import ClusterError
-from clussvc.plugin import API_VERSION
-from clussvc.resources.manifests import BUILT_IN
 
 ENTRY_POINT_GROUP: Final = "clussvc.plugins"
 BROKEN: Final = "plugin-broken"
@@ -25,39 +25,60 @@ _BROKEN_HELP: Final = "This plug-in is broken. Run it to see why."
 _WORD: Final = r"[a-z][a-z0-9-]{0,29}"
 _KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int, "read_only_jobs": list}
 
-_installed: tuple[Manifest, ...] | None = None
 
+class Packages:
+    """The packages of this release and the installed ones. The service and the front ends pass it down."""
 
-def installed(*, fresh: bool = False) -> tuple[Manifest, ...]:
-    """Return the manifests of the installed packages. With ``fresh``, also of those installed since the last call."""
-    global _installed
-    if fresh or _installed is None:
-        by_word = {manifest.word: manifest for manifest in BUILT_IN}
+    def __init__(self, built_in: Sequence[Manifest], *, api_version: int, templates: Path | None = None) -> None:
+        """``api_version`` is that of the plug-in interface."""
+        self.built_in = tuple(built_in)
+        self.templates = templates
+        """The directory of this release's templates that belong to no package."""
+        self._api_version = api_version
+        self._installed: tuple[Manifest, ...] | None = None
+
+    def installed(self, *, fresh: bool = False) -> tuple[Manifest, ...]:
+        """Return the installed packages. With ``fresh``, also those that were installed since the last call."""
+        if fresh or self._installed is None:
+            self._installed = self._search()
+        return self._installed
+
+    def ignored(self) -> list[tuple[str, str]]:
+        """Return the words and packages that are left out, because the word is invalid or that of a built-in one."""
+        taken = {manifest.word for manifest in self.built_in}
+        return [(word, package) for word, package in _entry_points() if word in taken or not re.fullmatch(_WORD, word)]
+
+    def manifests(self, *, fresh: bool = False) -> tuple[Manifest, ...]:
+        """Return the manifests of all packages, built-in ones first."""
+        return (*self.built_in, *self.installed(fresh=fresh))
+
+    def manifest_of(self, word: str) -> Manifest | None:
+        """Return the manifest with that word."""
+        built_in = next((manifest for manifest in self.built_in if manifest.word == word), None)
+        return built_in or next((manifest for manifest in self.installed() if manifest.word == word), None)
+
+    def load_requests(self) -> None:
+        """Import the requests of the built-in packages, so that :func:`clussvc.api.find` knows them."""
+        for manifest in self.built_in:
+            if manifest.object:
+                importlib.import_module(f"{manifest.package}.requests")
+
+    def declarations(self) -> list[Declaration]:
+        """Return all requests of this release, in the order of the reference."""
+        self.load_requests()
+        of_packages = (DECLARED.get(manifest.object, {}) for manifest in self.built_in)
+        return [*api.declarations(), *(declaration for declared in of_packages for declaration in declared.values())]
+
+    def _search(self) -> tuple[Manifest, ...]:
+        by_word = {manifest.word: manifest for manifest in self.built_in}
         for word, package in _entry_points():
             if word not in by_word and re.fullmatch(_WORD, word):
-                by_word[word] = _manifest(word, package, {*MODULES, *(other.object for other in by_word.values())})
+                taken_objects = {*MODULES, *(other.object for other in by_word.values())}
+                by_word[word] = _manifest(word, package, taken_objects, self._api_version)
             elif word in by_word and not by_word[word].is_built_in and by_word[word].package != package:
                 problem = f"is provided by two packages, {by_word[word].package} and {package}"
                 by_word[word] = by_word[word]._replace(help=_BROKEN_HELP, problem=problem)
-        _installed = tuple(sorted(set(by_word.values()) - set(BUILT_IN)))
-    return _installed
-
-
-def ignored() -> list[tuple[str, str]]:
-    """Return the words and packages that are left out, because the word is invalid or that of a built-in package."""
-    taken = {manifest.word for manifest in BUILT_IN}
-    return [(word, package) for word, package in _entry_points() if word in taken or not re.fullmatch(_WORD, word)]
-
-
-def manifests(*, fresh: bool = False) -> tuple[Manifest, ...]:
-    """Return the manifests of all packages, built-in ones first."""
-    return (*BUILT_IN, *installed(fresh=fresh))
-
-
-def manifest_of(word: str) -> Manifest | None:
-    """Return the manifest with that word."""
-    built_in = next((manifest for manifest in BUILT_IN if manifest.word == word), None)
-    return built_in or next((manifest for manifest in installed() if manifest.word == word), None)
+        return tuple(sorted(set(by_word.values()) - set(self.built_in)))
 
 
 def directory_of(manifest: Manifest) -> Path:
@@ -67,13 +88,6 @@ def directory_of(manifest: Manifest) -> Path:
 
 def has_part(manifest: Manifest, name: str) -> bool:
     """Return whether the package is usable and has a module or a directory with that name."""
-    if manifest.is_built_in:  # Its files may have been replaced since this process started.
-        from importlib.util import find_spec
-
-        try:
-            return find_spec(f"{manifest.package}.{name}") is not None
-        except ModuleNotFoundError:
-            return False
     path = directory_of(manifest) / name
     return not manifest.problem and (os.path.isdir(path) or os.path.isfile(f"{path}.py"))
 
@@ -96,13 +110,13 @@ def _entry_points() -> Iterator[tuple[str, str]]:
                 yield from re.findall(r"^(\S+?) *= *(\S+)", section, re.MULTILINE)
 
 
-def _manifest(word: str, package: str, taken_objects: Collection[str]) -> Manifest:
+def _manifest(word: str, package: str, taken_objects: Collection[str], api_version: int) -> Manifest:
     import tomllib
 
     try:
         directory = _locate(package)
         content = tomllib.loads((directory / "manifest.toml").read_text(encoding="utf-8"))
-        _check(content, taken_objects)
+        _check(content, taken_objects, api_version)
     except (OSError, ValueError, ImportError) as error:
         return Manifest(word, package, _BROKEN_HELP, (), problem=f"has no usable manifest.toml: {error}")
     summary = " ".join("".join(filter(str.isprintable, part)) for part in content["help"].split())
@@ -124,10 +138,10 @@ def _locate(package: str) -> Path:
     raise ValueError(f"{package} is not the name of a package")
 
 
-def _check(content: dict[str, object], taken_objects: Collection[str]) -> None:
+def _check(content: dict[str, object], taken_objects: Collection[str], api_version: int) -> None:
     version = content.get("api_version", 1)
-    if isinstance(version, int) and version > API_VERSION:
-        raise ValueError(f"it needs version {version} of the plug-in interface, and this release has {API_VERSION}")
+    if isinstance(version, int) and version > api_version:
+        raise ValueError(f"it needs version {version} of the plug-in interface, and this release has {api_version}")
     for key, value in content.items():
         if key not in _KEYS:
             raise ValueError(f"unknown key {key!r}; the keys are: {', '.join(_KEYS)}")

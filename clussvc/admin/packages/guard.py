@@ -142,9 +142,9 @@ def load(manifest: Manifest, module: str, *, wait_s: float | None = None) -> Mod
     return attempt.outcome()
 
 
-def try_import(module: str, *arguments: str) -> str:
-    """Import a module in another process, and call its ``check`` if there are arguments. Returns the error, or ""."""
-    argv = [sys.executable, "-m", "clussvc.service.import_trial_main", module, *arguments]
+def run_trial(program: str, subject: str) -> str:
+    """Run a program that loads a package's code, and prints ``subject`` if that works. Returns the error, or ""."""
+    argv = [sys.executable, "-m", program, subject]
     try:
         trial = subprocess.run(
             argv, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=IMPORT_LIMIT_S, check=False
@@ -153,14 +153,14 @@ def try_import(module: str, *arguments: str) -> str:
         return f"it took longer than {IMPORT_LIMIT_S:g} s to load"
     except OSError as error:
         return str(error)
-    if trial.returncode == 0 and trial.stdout.endswith(module):
+    if trial.returncode == 0 and trial.stdout.endswith(subject):
         return ""
-    reason = masking.head(masking.last_line(trial.stderr.strip()), 500)
+    reason = masking.redactor().redact(trial.stderr.strip()).rpartition("\n")[2][:500]
     return reason or f"the process exited with status {trial.returncode}"
 
 
 def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
-    problem = try_import(module)
+    problem = run_trial("clussvc.admin.packages.import_trial_main", module)
     if not problem:
         try:
             importlib.invalidate_caches()

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from clussvc.resources.manifests import BUILT_IN
-
 
 class Manifest(NamedTuple):
     """What a package adds to its resource types. Its parts have fixed names; see docs/plugins/commands.md."""
@@ -29,8 +27,8 @@ class Manifest(NamedTuple):
 
     @property
     def is_built_in(self) -> bool:
-        """Whether the package is part of this release."""
-        return self in BUILT_IN
+        """Whether the package is part of this release. An installed one has a directory or a problem."""
+        return not self.directory and not self.problem
 
     def has_type(self, name: str) -> bool:
         """Return whether the package lists this resource type."""

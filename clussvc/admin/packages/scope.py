@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from contextvars import ContextVar
 from typing import Final
 
-from clussvc.admin.packages.discovery import manifest_of
+from clussvc.admin.packages.discovery import Packages
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.engine.cluster import Failed
 from clussvc.api.engine.jobs import only_reads
@@ -35,10 +35,10 @@ def with_own_job(query: Query[R]) -> Query[R]:
     return query if ":" in job else query._replace(args=(resource, node, job_id, f"{_CALLER.get()}:{job}", *rest))
 
 
-def job_only_reads(name: str) -> bool:
+def job_only_reads(packages: Packages, name: str) -> bool:
     """Return whether the job ``WORD:JOB``, or ``JOB`` of the calling package, changes nothing."""
     word = name.rpartition(":")[0] or _CALLER.get()
-    manifest = manifest_of(word) if word else None
+    manifest = packages.manifest_of(word) if word else None
     return only_reads(name, manifest.read_only_jobs if manifest else None)
 
 

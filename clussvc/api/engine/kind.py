@@ -11,7 +11,7 @@ from typing import Any, Concatenate
 from clussvc import api
 from clussvc.api.engine.cluster import Cluster, Connection, Failed
 from clussvc.api.engine.run import Run
-from clussvc.api.requests import Change, P, StartType
+from clussvc.api.requests import Change, Declaration, P, StartType
 from clussvc.model.operations import Lock
 from clussvc.model.security.risks import Risk
 
@@ -110,20 +110,16 @@ class Kind:
         self.clean_up = clean_up
 
 
-def find_kind(name: str) -> Kind | None:
-    """Return the kind that a request such as ``Node.restart_service`` starts."""
-    object_, _, method = name.partition(".")
-    declared = api.find(object_, method)
-    return _listed(declared) if isinstance(declared, StartType) else None
-
-
-def kind_of(declared: StartType[Any]) -> Kind:
-    """Return the kind that a declared request starts, and import its module."""
-    kind = _listed(declared)
-    assert kind is not None, f"{declared.name} is not in the KINDS of {declared.module}"
-    return kind
-
-
-def _listed(declared: StartType[Any]) -> Kind | None:
-    kinds: Sequence[Kind] = getattr(importlib.import_module(declared.module), "KINDS", ())
+def find_kind(declared: Declaration | None, default_module: str = "") -> Kind | None:
+    """Return the kind that a request starts, and import its module. ``default_module`` is the one of its handler."""
+    if not isinstance(declared, StartType):
+        return None
+    kinds: Sequence[Kind] = getattr(importlib.import_module(declared.module or default_module), "KINDS", ())
     return next((kind for kind in kinds if kind.declared is declared), None)
+
+
+def kind_of(declared: StartType[Any], default_module: str = "") -> Kind:
+    """Like :func:`find_kind`, for a request that must have a kind."""
+    kind = find_kind(declared, default_module)
+    assert kind is not None, f"{declared.name} is not in the KINDS of {declared.module or default_module}"
+    return kind

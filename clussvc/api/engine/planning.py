@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.engine.arguments import pack, pack_for_log, public, redactor_of, require_size
 from clussvc.api.engine.cluster import Connection, Failed
-from clussvc.api.engine.kind import Plan, Planner, kind_of
+from clussvc.api.engine.kind import Kind, Plan, Planner
 from clussvc.api.engine.run import SENTENCE_LENGTH_MAX, STATE_BYTES_MAX
 from clussvc.api.requests import Plain, StartType, encoded, plain
 from clussvc.model.messages import Message
@@ -26,7 +26,7 @@ _LOCATING_FIELDS: Final = ("change", "subject", "keys", "name", "known", "shell_
 
 def new_operation(
     connection: Connection,
-    declared: StartType[Any],
+    kind: Kind,
     arguments: Plain,
     require_free: Callable[[Lock], None],
     *,
@@ -37,12 +37,13 @@ def new_operation(
 
     Raises Failed, also if one of its risks is not ``accepted``.
     """
+    declared = kind.declared
     packed = pack(arguments) if in_client else pack_for_log(declared, arguments)
     planner = Planner(connection, require_free, is_preview=False, assesses=ALL not in accepted)
-    plan = _plan(planner, declared, arguments)
+    plan = _plan(planner, kind, arguments)
     if refusal := risk_refusal(_risks(plan, declared, arguments), accepted):
         raise Failed(refusal.status, refusal.message, refusal.code)
-    known, steps = kind_of(declared).steps, []
+    known, steps = kind.steps, []
     shown = public(declared, arguments)
     for action, parameter in plan.steps:
         step = known[action.__name__]
@@ -70,12 +71,13 @@ def new_operation(
 
 
 def preview(
-    connection: Connection, declared: StartType[Any], arguments: Plain, require_free: Callable[[Lock], None]
+    connection: Connection, kind: Kind, arguments: Plain, require_free: Callable[[Lock], None]
 ) -> OperationPreview:
     """Plan an operation, and describe it. Raises Failed."""
+    declared = kind.declared
     pack_for_log(declared, arguments)
     planner = Planner(connection, require_free, is_preview=True)
-    plan = _plan(planner, declared, arguments)
+    plan = _plan(planner, kind, arguments)
     redact = redactor_of(declared, arguments).redact_nested
     risks = _risks(plan, declared, arguments)
     return {
@@ -100,9 +102,10 @@ def _risks(plan: Plan, declared: StartType[Any], arguments: Plain) -> list[Risk]
     return [*dict.fromkeys(Risk.of(risk.kind, risk.code, redact(risk.text)) for risk in risks)]
 
 
-def _plan(planner: Planner, declared: StartType[Any], arguments: Plain) -> Plan:
+def _plan(planner: Planner, kind: Kind, arguments: Plain) -> Plan:
+    declared = kind.declared
     try:
-        return kind_of(declared).plan(planner, **arguments)
+        return kind.plan(planner, **arguments)
     except Failed as failed:
         if not declared.secret:
             raise

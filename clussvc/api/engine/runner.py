@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, assert_never
 
 from clussvc.api.engine.arguments import redactor_of, unpack
 from clussvc.api.engine.cluster import Aborted, Cancelled, Failed
-from clussvc.api.engine.kind import Kind, find_kind
+from clussvc.api.engine.kind import Kind
 from clussvc.api.engine.run import Driver, Run
 from clussvc.api.engine.running_job import await_cancelled_job
 from clussvc.model.errors import ClusterError
@@ -81,13 +81,14 @@ def progress_after(operation: Operation, phase: Phase, failure: Failure | None) 
             assert_never(phase)
 
 
-def run_to_end(driver: Driver, log_defect: Callable[[], None], guarded: Guarded = operator.call) -> None:
+def run_to_end(
+    driver: Driver, kind: Kind | None, log_defect: Callable[[], None], guarded: Guarded = operator.call
+) -> None:
     """Run the remaining actions, each through ``guarded``. Raises Interrupted or ClusterError.
 
-    ``log_defect`` is called while a bug's exception is handled.
+    ``kind`` is None if this release does not know it. ``log_defect`` is called while a bug's exception is handled.
     """
     operation = driver.record()
-    kind = find_kind(operation.kind)
     if kind is None or any(step.name not in kind.steps for step in operation.steps):
         raise ClusterError("not-supported", "Its release does not know the steps. Upgrade that node.")
     arguments = unpack(operation.packed_arguments)

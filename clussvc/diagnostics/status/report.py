@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.engine.rows import operation_row
@@ -32,7 +31,6 @@ from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sentences.replica_status import shows_progress
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
-from clussvc.resources.manifests import BUILT_IN
 from clussvc.state.constraints.capacity import Usage
 from clussvc.state.instances import resource_instances
 from clussvc.state.nodes.lease_policy import describe_lengthened_lease
@@ -184,17 +182,13 @@ def _add_backups(row: GroupHealth, found: Assessment, group: Group) -> None:
 
 def _database(found: Assessment, group: Group) -> DatabaseStatus | None:
     service = next((each for each in found.replications if each.has(group)), None)
-    packages = (manifest for manifest in BUILT_IN if service and manifest.has_type(service.primary.type))
-    package = next((manifest.package for manifest in packages if manifest.reports_database), None)
-    if service is None or package is None:
+    describe = found.database_reports.get(service.primary.type.casefold()) if service else None
+    if service is None or describe is None:
         return None
     if not found.is_current:
         unknown = (replace(each, in_sync=None, lag_bytes=None, lag_ms=None) for each in service.replicas)
         service = replace(service, replicas=tuple(unknown))
-    report: DatabaseStatus = import_module(f"{package}.report").database_report(
-        found.config, service, found.snapshot.now_ms
-    )
-    return report
+    return describe(found.config, service, found.snapshot.now_ms)
 
 
 def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:

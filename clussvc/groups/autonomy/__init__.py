@@ -1,1 +1,1 @@
-"""Autonomous groups: parallel groups whose instances share nothing, and run without quorum."""
+"""The instances of autonomous groups that a node runs without quorum."""

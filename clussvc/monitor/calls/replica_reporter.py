@@ -25,11 +25,11 @@ from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.data_reporter import survey_data
 from clussvc.monitor.calls.takeover_check import TakeoverCheck
 from clussvc.monitor.resource_slot import ResourceSlot
+from clussvc.plugin import masking
 from clussvc.plugin.replication.replica_type import ReplicaType
 from clussvc.plugin.replication.switchover import SwitchoverLink
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.types.base import ResourceType
-from clussvc.system import masking
 from clussvc.system.syscalls import monotonic_ms
 
 CHECK_INTERVAL_MS: Final = 4_000

@@ -8,11 +8,12 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import ReplicaReport, ReplicaView
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.signatures import has_parameters
+from clussvc.plugin.takeover import UNREACHABLE, Backlog, describe_backlog
 from clussvc.plugin.types.base import ResourceType
-from clussvc.state.replication.takeover import REPLICA_UNREACHABLE, UNREACHABLE, Backlog, describe_backlog
-from clussvc.system import masking
+from clussvc.state.replication.takeover import REPLICA_UNREACHABLE
 
 INTERVAL_MS: Final = 4_000
 RETRY_MS: Final = 250

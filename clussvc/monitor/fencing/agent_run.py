@@ -19,7 +19,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.redaction import Redactor, texts_of_property
 from clussvc.model.security.secrets import is_secret_parameter
-from clussvc.system import masking
+from clussvc.plugin import masking
 from clussvc.system.host.distribution import package_hint
 from clussvc.system.process.programs import communicate
 

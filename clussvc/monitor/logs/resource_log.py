@@ -13,7 +13,7 @@ from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.secret_filter import SecretFilter, masked_message
 from clussvc.monitor.logs.spool import PipeReader, Spool
 from clussvc.monitor.logs.store import RECORD_OVERHEAD_BYTES, Line
-from clussvc.system import masking
+from clussvc.plugin import masking
 from clussvc.system.syscalls import monotonic_ms, wall_ms
 
 BYTES_PER_S: Final = 512 << 10

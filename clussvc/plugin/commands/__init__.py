@@ -64,10 +64,9 @@ _NAMES_BY_MODULE: Final = {
     "clussvc.plugin.commands.actions": ("Action", "console_actions"),
     "clussvc.plugin.commands.cards": ("Card", "Cell", "group_cards", "resource_cards"),
     "clussvc.plugin.commands.declaration": ("argument", "change", "flag", "option", "query", "together"),
-    "cluster_cli.commands.administration.operation": ("perform",),
-    "cluster_cli.output.render": ("Screen", "printable"),
-    "cluster_cli.output.tables": ("facts",),
-    "clussvc.plugin.commands.output.layout": ("table",),
+    "clussvc.plugin.commands.operations": ("perform",),
+    "clussvc.plugin.commands.output.layout": ("facts", "table"),
+    "clussvc.plugin.commands.output.screen": ("Screen", "printable"),
     "clussvc.plugin.commands.session": ("Session", "UsageError"),
     "clussvc.plugin.commands.templates": ("find_template",),
 }

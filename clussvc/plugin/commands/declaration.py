@@ -8,20 +8,17 @@ A command is a typed function that takes a session, sends requests of :mod:`clus
     def move(session: Session, group: str, source: str | None = None) -> Screen:
         '''Move a group.'''
 
-The declaration is the command's entry in the Linux style, from which its help, its completion and its form in the web
-console follow. Its first word is in ``SECTIONS``. For an object of :mod:`cluster_cli.cluster_exe.objects`,
-one option there calls the same function. Other subjects get their cluster.exe form from :mod:`.cluster_exe.derived`.
+The front ends derive the rest from the declaration: its entry in the Linux style, its help, its completion, its form in
+the web console and, unless it has a grammar of its own, its cluster.exe form.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any, Final, Literal, NamedTuple, TypeVar
 
 from clussvc.plugin.commands.kinds import Word
 from clussvc.plugin.commands.output.screen import Screen
-from clussvc.plugin.commands.session import Session
-from cluster_cli.commands import SUBJECTS
 
 Function = TypeVar("Function", bound=Callable[..., Screen])
 
@@ -69,23 +66,10 @@ class Command(NamedTuple):
         """The description; its first line is the summary."""
         return self.function.__doc__ or ""
 
-    def call(self, session: Session, values: Mapping[str, Any]) -> Screen:
-        """Run the function with the converted values of the parameters that were given."""
-        used = (parameter for parameter in self.parameters if parameter.name != IGNORED)
-        arguments = {one.name: values.get(one.name, one.absent) for one in used}
-        if self.path[0] in SUBJECTS:
-            return self.function(session, **arguments)
-        from cluster_cli.package_commands import call_installed
-
-        first = next((parameter for parameter in self.parameters if not parameter.flags), None)
-        kind = first.kind.name if first and first.kind else ""
-        given = arguments.get(first.name) if first else None
-        names = given if first and first.many else [given]
-        return call_installed(self.path[0], session, kind, names or (), lambda: self.function(session, **arguments))
-
 
 _PARAMETERS: Final[dict[Callable[..., Screen], list[Parameter]]] = {}
-_DECLARED: Final[dict[tuple[str, ...], Command]] = {}
+DECLARED: Final[dict[tuple[str, ...], Command]] = {}
+"""The commands of the modules that have been imported, by their words."""
 
 
 def query(words: str) -> Callable[[Function], Function]:
@@ -101,7 +85,7 @@ def change(words: str, *, local: bool = False) -> Callable[[Function], Function]
 def _declare(words: str, effect: Literal["query", "change", "local"]) -> Callable[[Function], Function]:
     def register(function: Function) -> Function:
         path = tuple(words.split())
-        _DECLARED[path] = Command(path, effect, function, tuple(_PARAMETERS.get(function, ())))
+        DECLARED[path] = Command(path, effect, function, tuple(_PARAMETERS.get(function, ())))
         return function
 
     return register

@@ -2,26 +2,27 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
+from clussvc.admin.packages.discovery import Packages
 from clussvc.api.engine.cluster import Cluster, Failed, Outcome
 from clussvc.api.engine.cluster import WaitState as WaitState
 from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.api.support.arguments import Shown
 from clussvc.model.errors import ClusterError
-from clussvc.model.levels import GUARD_LEVEL
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.security.risks import ALL, Risk, RiskKind, risks_in, risks_report, unaccepted
 from clussvc.model.user_input import units
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.output import impact
-from cluster_cli import streams
 
 STATUS_PENDING = Win32.IO_PENDING
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""
@@ -59,8 +60,9 @@ class UsageError(CommandFailed):
 
 @dataclass(kw_only=True)
 class Session:
-    """One run of the program."""
+    """One run of a command. A front end subclasses it, to print and to ask."""
 
+    packages: Packages
     target: str | None = None
     socket_path: str | None = None
     json: bool = False
@@ -93,9 +95,9 @@ class Session:
     """The collected changes, for ``Configuration.suppose``."""
     based_on: Sequence[Shown] = ()
     """The values that a form of the web console showed. Its change is refused if they have changed since."""
-    print_progress: Callable[[str], None] = streams.print_progress
+    print_progress: Callable[[str], None]
     """Prints a progress line. It is not used with JSON output."""
-    print_warning: Callable[[str], None] = streams.print_error
+    print_warning: Callable[[str], None]
     """Prints a warning at once, before the change is made."""
     sent: list[Change] = field(default_factory=list)
     """The changes that were made."""
@@ -105,7 +107,6 @@ class Session:
     """That answer before the command's first change."""
     tolerates_kills: bool = False
     """A kill during a planned stop is a warning, because a failure of this command would mean something else."""
-    _version: Mapping[str, Any] | None = None
     _client: ClusterClient | None = field(default=None)
     _notes: list[str] = field(default_factory=list)
 
@@ -124,7 +125,7 @@ class Session:
             from clussvc.admin.packages.scope import with_own_job
 
             if self.whatif:
-                _refuse_changing_job(query)
+                _refuse_changing_job(self.packages, query)
             query = with_own_job(query)
         try:
             if declaration_of(query).risks:
@@ -134,14 +135,18 @@ class Session:
             raise _not_supported() from missing
 
     @property
-    def _level_max(self) -> int:
-        self._version = self._version or self.client.send(api.cluster.version())
-        return int(self._version["level_max"])
-
-    @property
     def level(self) -> int:
         """The cluster's functional level."""
         return self.call(api.cluster.version())["level"]
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        """Make this the session of the functions that take none, such as ``find_template``."""
+        token = RUNNING.set(self)
+        try:
+            yield
+        finally:
+            RUNNING.reset(token)
 
     def limit_s(self, default_s: float | None = None) -> float | None:
         """Return how long the command waits; None is without limit."""
@@ -187,17 +192,25 @@ class Session:
         risks = unaccepted(risks, self.accepted)
         if not risks or self.whatif:
             return
-        may_ask = self.asks and not self.confirmed and not self.json and streams.at_terminal()
+        may_ask = self.asks and not self.confirmed and not self.json and self.can_ask()
         if not (self.confirmed or may_ask) and unaccepted(risks, self.implied):
             remedy = f"add {self.option('force')}"
             refusal = risks_report(risks, remedy, "not-confirmed") if self.asks else risks_report(risks, remedy)
             raise CommandFailed(refusal.status, refusal.message, refusal.code)
         for sentence in impact.cut([risk.text for risk in risks]):
             self.print_warning(f"Warning: {sentence}")
-        if may_ask and not streams.ask("Continue?"):
+        if may_ask and not self.confirm("Continue?"):
             message = "Nothing was changed. Add /yes to skip the question."
             raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
         self.accepted.update(risk.id for risk in risks)
+
+    def can_ask(self) -> bool:
+        """Return whether a person can be asked."""
+        return False
+
+    def confirm(self, question: str) -> bool:
+        """Return a person's answer to a question."""
+        return False
 
     def refuse_instead_of_asking(self) -> None:
         """Treat risks as the Linux style does: ``confirmed`` accepts them all, and nothing else does."""
@@ -206,12 +219,6 @@ class Session:
 
     def guard_previous_release(self, change: Change) -> None:
         """During a rolling upgrade, stand in for the guard of a node that has none yet."""
-        kinds = declaration_of(change).risks
-        if not kinds or ALL in self.accepted or self._level_max >= GUARD_LEVEL:
-            return
-        from cluster_cli.previous_release import risks_of
-
-        self.accept_risks(risks_of(self.client, change))
 
     def change_many(self, changes: Sequence[Change]) -> None:
         """Make several changes, atomically if they fit into one request."""
@@ -321,6 +328,10 @@ class Session:
         return self.cluster.wait(lambda: Outcome(poll()), limit_s).state
 
 
+RUNNING: Final[ContextVar[Session | None]] = ContextVar("session", default=None)
+"""The session of the command that this thread runs."""
+
+
 class _SessionConnection:
     """Runs queries through a session, and raises refusals as shared code expects them."""
 
@@ -343,11 +354,11 @@ class _SessionConnection:
         return os.urandom(12).hex()
 
 
-def _refuse_changing_job(start: Query[Any]) -> None:
+def _refuse_changing_job(packages: Packages, start: Query[Any]) -> None:
     """End a dry run at a job that would change something."""
     from clussvc.admin.packages.scope import job_only_reads
 
-    if not job_only_reads(Change(*start).argument("job")):
+    if not job_only_reads(packages, Change(*start).argument("job")):
         raise WhatIfStop
 
 

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from clussvc import api
-from clussvc.admin.packages.discovery import directory_of, manifests
+from clussvc.admin.packages.discovery import Packages, directory_of
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.resources.dependency_expression import format_expression
@@ -31,16 +31,17 @@ from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.model.user_input.programs import VARIABLE_LISTS
 from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
+from clussvc.plugin import API_VERSION
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.secret_values import from_environment_file
-from clussvc.plugin.commands.session import CommandFailed
+from clussvc.plugin.commands.session import RUNNING, CommandFailed
 
-SHIPPED: Final = Path(__file__).parents[2] / "resources" / "templates"
+_RELEASE: Final = Path(__file__).parents[3]
 SCRIPTS: Final = (
     # Configurations store this path. Every release has a directory of its own, so an installation provides a link.
     Path("/usr/share/clussvc/scripts")
-    if SHIPPED.is_relative_to("/usr/lib/clussvc") or SHIPPED.is_relative_to("/opt/clussvc")
-    else SHIPPED.parents[2] / "resource_scripts"
+    if _RELEASE.is_relative_to("/usr/lib/clussvc") or _RELEASE.is_relative_to("/opt/clussvc")
+    else _RELEASE / "resource_scripts"
 )
 ADDED: Final = Path("/etc/clussvc/templates")
 FIRST: Final = ("systemd-unit", "application", "postgresql-ha")
@@ -262,67 +263,76 @@ class Template:
 T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
 
 
+class Templates:
+    """The templates of some packages, and those that an administrator has added."""
+
+    def __init__(self, packages: Packages) -> None:
+        self._packages = packages
+
+    def find(self, name: str) -> Template:
+        """Return the template with that name. Raises CommandFailed."""
+        paths = self._paths()
+        if name.casefold() not in paths:
+            listed = ", ".join(paths) + "".join(f". {fault}" for fault in self._package_faults())
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER,
+                f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
+                "no-template",
+            )
+        return _read(paths[name.casefold()], paths)
+
+    def all(self, skipped: Callable[[str], None] = lambda _: None) -> Iterator[Template]:
+        """Yield all templates, sorted by name. ``skipped`` gets the error of each broken template of a package."""
+        for fault in self._package_faults():
+            skipped(f"{fault}.")
+        paths = self._paths()
+        for _, path in sorted(paths.items()):
+            try:
+                yield _read(path, paths)
+            except CommandFailed as failed:
+                if path.parent in (self._packages.templates, ADDED):
+                    raise
+                skipped(failed.message)
+
+    def current(self, skipped: Callable[[str], None] = lambda _: None) -> list[Template]:
+        """Return the templates to offer: all except those that another has replaced."""
+        return [template for template in self.all(skipped) if not template.replaced_by]
+
+    def check_directory(self, directory: Path) -> None:
+        """Raise CommandFailed if one of a package's templates is broken, or has the name of another package's."""
+        paths = self._paths()
+        for path in sorted(directory.glob("*.toml")):
+            used = paths[path.stem.casefold()]
+            if used.parent not in (directory, ADDED):
+                raise CommandFailed(Win32.INVALID_FUNCTION, f"The template {path} is hidden by {used}.", "bad-template")
+            _read(path, paths)
+
+    def directories(self) -> list[Path]:
+        """Return the directories of the packages. Those of this release come last, so that no other replaces them."""
+        usable = (manifest for manifest in reversed(self._packages.manifests()) if not manifest.problem)
+        directories = [directory_of(manifest) / "templates" for manifest in usable]
+        return [*directories, self._packages.templates] if self._packages.templates else directories
+
+    def _package_faults(self) -> list[str]:
+        broken = (manifest for manifest in self._packages.manifests() if manifest.problem)
+        return [f"The templates of the plug-in {one.word!r} are left out: it {one.problem}" for one in broken]
+
+    def _paths(self) -> dict[str, Path]:
+        shipped = (path for directory in self.directories() for path in directory.glob("*.toml"))
+        paths = (*sorted(shipped, key=lambda path: path.name.casefold()), *sorted(ADDED.glob("*.toml")))
+        return {path.stem.casefold(): path for path in paths}
+
+
 def find_template(name: str) -> Template:
-    """Return the template with that name. Raises CommandFailed."""
-    paths = _paths()
-    if name.casefold() not in paths:
-        listed = ", ".join(paths) + "".join(f". {fault}" for fault in _package_faults())
-        raise CommandFailed(
-            Win32.INVALID_PARAMETER,
-            f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
-            "no-template",
-        )
-    return _read(paths[name.casefold()])
+    """Return the template with that name. Raises CommandFailed. Only a command finds those that come with clussvc."""
+    session = RUNNING.get()
+    return Templates(session.packages if session else Packages((), api_version=API_VERSION)).find(name)
 
 
-def all_templates(skipped: Callable[[str], None] = lambda _: None) -> Iterator[Template]:
-    """Yield all templates, sorted by name. ``skipped`` gets the error of each broken template of a package."""
-    for fault in _package_faults():
-        skipped(f"{fault}.")
-    for _, path in sorted(_paths().items()):
-        try:
-            yield _read(path)
-        except CommandFailed as failed:
-            if path.parent in (SHIPPED, ADDED):
-                raise
-            skipped(failed.message)
-
-
-def current_templates(skipped: Callable[[str], None] = lambda _: None) -> list[Template]:
-    """Return the templates to offer: all except those that another has replaced."""
-    return [template for template in all_templates(skipped) if not template.replaced_by]
-
-
-def check_directory(directory: Path) -> None:
-    """Raise CommandFailed if one of a package's templates is broken, or has the name of another package's."""
-    paths = _paths()
-    for path in sorted(directory.glob("*.toml")):
-        used = paths[path.stem.casefold()]
-        if used.parent not in (directory, ADDED):
-            raise CommandFailed(Win32.INVALID_FUNCTION, f"The template {path} is hidden by {used}.", "bad-template")
-        _read(path)
-
-
-def _package_faults() -> list[str]:
-    broken = (manifest for manifest in manifests() if manifest.problem)
-    return [f"The templates of the plug-in {one.word!r} are left out: it {one.problem}" for one in broken]
-
-
-def _package_directories() -> list[Path]:
-    """Return the template directories of packages. Those of this release come last, so that no other replaces them."""
-    return [directory_of(manifest) / "templates" for manifest in reversed(manifests()) if not manifest.problem]
-
-
-def _paths() -> dict[str, Path]:
-    shipped = (path for directory in (*_package_directories(), SHIPPED) for path in directory.glob("*.toml"))
-    paths = (*sorted(shipped, key=lambda path: path.name.casefold()), *sorted(ADDED.glob("*.toml")))
-    return {path.stem.casefold(): path for path in paths}
-
-
-def _read(path: Path) -> Template:
+def _read(path: Path, paths: Mapping[str, Path]) -> Template:
     """Parse a template file. Raises CommandFailed with the file name."""
     try:
-        content = _content(path)
+        content = _content(path, paths)
         template = Template(
             name=path.stem.casefold(),
             description=str(content["description"]),
@@ -346,12 +356,12 @@ def _read(path: Path) -> Template:
     return template
 
 
-def _content(path: Path) -> dict[str, Any]:
+def _content(path: Path, paths: Mapping[str, Path]) -> dict[str, Any]:
     """Load a template file, merged with the values and resources of its base template (``upon``) if it has one."""
     content = tomllib.loads(read_text(path.read_bytes(), path))
     if upon := content.get("upon"):
         name = str(upon)
-        base_path = _paths().get(name)
+        base_path = paths.get(name)
         base = tomllib.loads(read_text(base_path.read_bytes(), base_path)) if base_path else None
         if base is None or "upon" in base:
             raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")

@@ -40,7 +40,6 @@ from clussvc.model.monitor_messages import (
     MonitorReport,
     TerminateEverything,
 )
-from clussvc.monitor.client.leftovers import release_leftovers
 from clussvc.plugin.monitor_link.active_calls import cpu_times, gil_holder, is_busy, read_active_calls
 from clussvc.plugin.monitor_link.lease_shm import SharedLease, make_lease_memory
 from clussvc.plugin.monitor_link.post_mortem import describe_hang, last_output
@@ -83,6 +82,15 @@ class MonitorDescriptors:
     lease_memory: int
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OutsideRelease:
+    """How the resources of a stuck or dead monitor are released without it."""
+
+    make_harmless: Callable[[Path], bool]
+    """Takes the monitor's run directory, and returns whether nothing of it can act any more."""
+    report: Callable[[ResourcesReleased], None]
+
+
 @dataclass(slots=True)
 class _InheritedChild:
     """A child process inherited across the exec of an in-place restart."""
@@ -101,8 +109,8 @@ class MonitorClient:
     ``command`` is the program and its first arguments; ``--fd N --lease-fd M --run-folder P`` is appended.
     ``on_report`` is called in the client's own thread, one report at a time, and should return quickly.
 
-    With ``on_released``, a release does not depend on the monitor: one that is stuck meanwhile is killed early
-    (:mod:`.release_watch`), and what a dead one has left is made harmless at once (:mod:`.leftovers`).
+    With ``release``, a release does not depend on the monitor: one that is stuck meanwhile is killed early
+    (:mod:`.release_watch`), and what a dead one has left is made harmless at once.
 
     ``uses_sysrq`` returns whether the monitor self-fences by sysrq. It learns that with every command and lease.
     """
@@ -114,11 +122,11 @@ class MonitorClient:
         on_report: Callable[[MonitorReport], None],
         *,
         hang_ms: int = 2_000,
-        on_released: Callable[[ResourcesReleased], None] | None = None,
+        release: OutsideRelease | None = None,
         uses_sysrq: Callable[[], bool] = lambda: False,
     ) -> None:
         self._uses_sysrq = uses_sysrq
-        self._on_released = on_released
+        self._release = release
         self._command = tuple(command)
         self._run_dir = run_dir.resolve()
         self._on_report = on_report
@@ -147,7 +155,7 @@ class MonitorClient:
                 self._on_report,
                 self._handle_exit,
                 descriptors,
-                self._on_released,
+                self._release,
             )
         self._current.thread.start()
 
@@ -201,10 +209,10 @@ class _MonitorProcess:
         on_report: Callable[[MonitorReport], None],
         on_exit: Callable[[_MonitorProcess], None],
         descriptors: MonitorDescriptors | None,
-        on_released: Callable[[ResourcesReleased], None] | None,
+        release: OutsideRelease | None,
     ) -> None:
         self.io_lock = threading.Lock()
-        self._on_released = on_released
+        self._release = release
         self._watch: ReleaseWatch | None = None
         self._check_ms = 0
         """When the watch is due."""
@@ -299,7 +307,7 @@ class _MonitorProcess:
     def _begin_watch(self, command: TerminateEverything) -> bool:
         """Watch the release if this monitor has had a lease, and return whether it has. The caller holds the lock."""
         budget_ms = self._shared_lease.budget_ms
-        if self._on_released is None or command.piecemeal or not budget_ms:
+        if self._release is None or command.piecemeal or not budget_ms:
             return False
         self._watch = ReleaseWatch(self.process.pid, command.ticket, budget_ms)
         return True
@@ -374,7 +382,8 @@ class _MonitorProcess:
         if (stuck := watch.check()) and not self._selector.select(0):
             self._watch = None
             # The monitor's death would close the sockets of its children, and it may be unable to exit.
-            release_leftovers(self._run_dir)
+            assert self._release is not None
+            self._release.make_harmless(self._run_dir)
             self._kill(f"it was {stuck} while its resources had to be released")
 
     def _follow_release(self, message: MonitorReport | Pong) -> None:
@@ -384,8 +393,8 @@ class _MonitorProcess:
                 if isinstance(message, EverythingTerminated) and message.ticket == watch.ticket:
                     self._watch = None
         released_ms = self._shared_lease.released_ms if isinstance(message, DeadmanFired) and not message.left else 0
-        if released_ms and self._on_released is not None:
-            self._on_released(ResourcesReleased(at_ms=released_ms))
+        if released_ms and self._release is not None:
+            self._release.report(ResourcesReleased(at_ms=released_ms))
 
     def _transfer(self, events: int) -> None:
         if not events & selectors.EVENT_READ:
@@ -479,7 +488,7 @@ class _MonitorProcess:
             was_stopped = self._stopping
             self._outbox.clear()
         # This must end before a successor can start.
-        harmless = self._on_released is not None and not was_stopped and release_leftovers(self._run_dir)
+        harmless = self._release is not None and not was_stopped and self._release.make_harmless(self._run_dir)
         output = last_output(self._run_dir / LOG_NAME, self._log_start or 0)
         self._on_exit(self)
         self._gone.set()
@@ -489,8 +498,8 @@ class _MonitorProcess:
         os.close(self._wake)
         if not was_stopped:
             self._on_report(self._death_report(status, output))
-        if harmless and self._on_released is not None:
-            self._on_released(ResourcesReleased(at_ms=steady_ms()))
+        if harmless and self._release is not None:
+            self._release.report(ResourcesReleased(at_ms=steady_ms()))
 
     def _death_report(self, status: int, output: list[str]) -> MonitorDied:
         running = sorted(set(read_active_calls(self._active_calls_file).values()))

@@ -1,1 +1,1 @@
-"""What all replicated services share: the pure ``rules``, the ``sdk`` for their types, and ``cluster replica``."""
+"""The administration of any replicated service: ``cluster replica``, its operations and its jobs. Internal."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from clussvc.admin.handlers.base import Refused, answers
-from clussvc.admin.handlers.package import PackageHandler
 from clussvc.diagnostics.rules.replication import SPARE, Replication, replications
 from clussvc.model.config import Config
 from clussvc.model.reports import bad_argument
+from clussvc.plugin.handler import PackageHandler
 from clussvc.plugin.replica_admin import requests
 from clussvc.state.replication.exclusions import exclusions, has_modes
 from clussvc.state.replication.modes import NODE_PROPERTIES

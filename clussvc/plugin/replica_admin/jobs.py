@@ -11,11 +11,15 @@ from clussvc.plugin.replica_admin.restore_tests import scratch
 from clussvc.plugin.replication.rebuild_mark import rebuild_mark
 from clussvc.plugin.replication.replica_type import RebuildableType
 from clussvc.plugin.replication.restore_test import RestoreTestable
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+
+
+def _class_of(context: Job) -> type:
+    assert context.find_type is not None
+    return context.find_type(context.type)
 
 
 def _type_of(context: Job) -> type[RebuildableType]:
-    kind = TypeCatalogue().find(context.type)
+    kind = _class_of(context)
     if not issubclass(kind, RebuildableType):
         raise ClusterError("not-supported", f"the type {context.type} does not say where a replica keeps its data")
     return kind
@@ -53,7 +57,7 @@ def discard(context: Job, label: str) -> None:
 
 
 def _testable_type_of(context: Job) -> type[RestoreTestable]:
-    kind = TypeCatalogue().find(context.type)
+    kind = _class_of(context)
     if not issubclass(kind, RestoreTestable):
         raise ClusterError("not-supported", f"the type {context.type} has no restore tests")
     return kind

@@ -41,7 +41,6 @@ from clussvc.plugin.replication.switchover import (
     refused_promotion,
     require_current_data,
 )
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.progress import reporting_progress
 from clussvc.plugin.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
@@ -274,7 +273,6 @@ class Leadership(ResourceType):
         return True
 
     @classmethod
-    def clean(cls, record: Mapping[str, Any]) -> None:
-        """Undo the replica's changes after the monitor has died. No other replica may be promoted before that."""
-        if record:
-            TypeCatalogue().clean(record["type"], record["made"])
+    def inner_record(cls, record: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]] | None:
+        """Have the replica's changes undone after the monitor has died. No other replica may be promoted before."""
+        return (record["type"], record["made"]) if "made" in record else None

@@ -13,8 +13,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.suggestions import command
+from clussvc.plugin.takeover import Backlog, describe_backlog
 from clussvc.plugin.types.base import Resource
-from clussvc.state.replication.takeover import Backlog, delay_key, describe_backlog
+from clussvc.state.replication.takeover import delay_key
 
 QUIET_S: Final = 1.0
 """An ordinary promotion is over before its first report."""

@@ -1,1 +1,1 @@
-"""Helpers for resource types (SDK): paths, a base class for servers, validation and probes."""
+"""Helpers of the built-in types and the monitor: paths, a base class for servers, the catalogue. Internal."""

@@ -1,6 +1,6 @@
 """Catalogue (registry) of resource types: finds the class of a type by its name.
 
-Built-in types are listed in ``BUILT_IN``. An installed package registers its types in the entry point group
+Its creator names the built-in types. An installed package registers its types in the entry point group
 ``clussvc.resource_types`` (see docs/plugins/writing-resources.md).
 """
 
@@ -10,11 +10,12 @@ import contextlib
 import importlib
 import inspect
 import os
+import pkgutil
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from importlib.metadata import EntryPoint, entry_points
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from clussvc.admin.packages.import_paths import find_package
 from clussvc.model.aliases import resolve_alias
@@ -23,7 +24,6 @@ from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, de
 from clussvc.plugin import API_VERSION
 from clussvc.plugin.types.base import Resource, ResourceType
 from clussvc.plugin.types.type_info import declaration_of
-from clussvc.resources.catalogue import built_in_type, is_built_in_name
 
 ENTRY_POINT_GROUP: Final = "clussvc.resource_types"
 FAULT_LENGTH_MAX: Final = 500
@@ -50,7 +50,9 @@ class BrokenType(ClusterError):
 class TypeCatalogue:
     """Finds types by name and creates their instances for the resource monitor."""
 
-    def __init__(self) -> None:
+    def __init__(self, built_in: Mapping[str, str]) -> None:
+        """``built_in`` has ``module:class`` for each case-folded name."""
+        self._built_in = built_in
         self._loaded: dict[str, type[ResourceType]] = {}
         """The types of packages. Their resources must stay stoppable if the package is removed or replaced."""
         self._files: dict[str, Mapping[str, int]] = {}
@@ -59,14 +61,14 @@ class TypeCatalogue:
     def find(self, name: str) -> type[ResourceType]:
         """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
         try:
-            found = built_in_type(name) or self._loaded.get(name.casefold())
+            found = self.built_in_type(name) or self._loaded.get(name.casefold())
             if found is not None:
                 return found
             if points := package_points().get(name.casefold()):
-                found = self._loaded[name.casefold()] = _load_from_package(points)
+                found = self._loaded[name.casefold()] = self._load_from_package(points)
                 self._files[name.casefold()] = self._imported_files(points[0])
                 return found
-            if (found := built_in_type(resolve_alias(name))) is not None:
+            if (found := self.built_in_type(resolve_alias(name))) is not None:
                 return found
         except BrokenType:
             raise
@@ -76,6 +78,38 @@ class TypeCatalogue:
             "type-not-installed",
             f"the resource type {name!r} is not installed on this node; install the package that provides it",
         )
+
+    def built_in_type(self, name: str) -> type[ResourceType] | None:
+        """Return the class of a built-in type by its stored name, or None."""
+        target = self._built_in.get(name.casefold())
+        return cast("type[ResourceType]", pkgutil.resolve_name(target)) if target else None
+
+    def package_type(self, points: Sequence[EntryPoint]) -> PackageType:
+        """Import the type that these entry points offer under one name, and describe it. Raises BrokenType."""
+        of_type = self._load_from_package(points)
+        return PackageType(
+            declaration=declaration_of(of_type.info, package=_package_of(points[0])),
+            methods=frozenset(
+                name for name in vars(ResourceType) if not name.startswith("_") and defines(of_type, name)
+            ),
+            checker_ignores=frozenset(vars(of_type).get("checker_ignores", ())),
+        )
+
+    def _load_from_package(self, points: Sequence[EntryPoint]) -> type[ResourceType]:
+        name, packages = points[0].name, " and ".join(sorted(map(_package_of, points)))
+        if name.casefold() in self._built_in:
+            raise BrokenType(
+                name, f"is built in, so the one in the package {packages} is ignored", "uninstall that package"
+            )
+        if points[1:]:
+            raise BrokenType(name, f"is provided by each of the packages {packages}", "uninstall all but one of them")
+        try:
+            find_package(points[0].module.partition(".")[0])
+            return _checked(name, points[0].load())
+        except BrokenType:
+            raise
+        except (Exception, SystemExit) as error:
+            raise _broken(name, error) from error
 
     def _imported_files(self, point: EntryPoint) -> Mapping[str, int]:
         top = point.module.partition(".")[0]
@@ -95,15 +129,18 @@ class TypeCatalogue:
         """Import the built-in types among ``names`` in advance. Errors are reported later, by ``find``."""
         for name in names:
             with contextlib.suppress(Exception):
-                built_in_type(name)
+                self.built_in_type(name)
 
     def create(self, name: str, resource: Resource) -> ResourceType:
         """Create an instance for ``resource``. Raises the errors of ``find`` and of the constructor."""
         return self.find(name)(resource)
 
     def clean(self, name: str, record: Mapping[str, Any]) -> None:
-        """Call the type's ``clean`` with the undo record that a dead monitor left."""
-        self.find(name).clean(record)
+        """Call the type's ``clean`` with the undo record that a dead monitor left, after that of a record inside it."""
+        of_type = self.find(name)
+        if inner := of_type.inner_record(record):
+            self.clean(*inner)
+        of_type.clean(record)
 
 
 def package_points() -> dict[str, list[EntryPoint]]:
@@ -112,28 +149,6 @@ def package_points() -> dict[str, list[EntryPoint]]:
     for point in _points():
         points.setdefault(point.name.casefold(), []).append(point)
     return points
-
-
-def package_type(points: Sequence[EntryPoint]) -> PackageType:
-    """Import the type that these entry points offer under one name, and describe it. Raises BrokenType."""
-    of_type = _load_from_package(points)
-    return PackageType(
-        declaration=declaration_of(of_type.info, package=_package_of(points[0])),
-        methods=frozenset(name for name in vars(ResourceType) if not name.startswith("_") and defines(of_type, name)),
-        checker_ignores=frozenset(vars(of_type).get("checker_ignores", ())),
-    )
-
-
-def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
-    """Return the declarations of the types of installed packages, and the error of each unusable type by name."""
-    declared: list[TypeDeclaration] = []
-    errors: dict[str, str] = {}
-    for points in package_points().values():
-        try:
-            declared.append(package_type(points).declaration)
-        except BrokenType as error:
-            errors[points[0].name] = error.message
-    return tuple(declared), errors
 
 
 def defines(of_type: type[ResourceType], name: str) -> bool:
@@ -157,23 +172,6 @@ def _modification_times(paths: Iterable[str]) -> dict[str, int]:
 
 def _package_of(point: EntryPoint) -> str:
     return point.dist.name if point.dist is not None else "an installed package"
-
-
-def _load_from_package(points: Sequence[EntryPoint]) -> type[ResourceType]:
-    name, packages = points[0].name, " and ".join(sorted(map(_package_of, points)))
-    if is_built_in_name(name):
-        raise BrokenType(
-            name, f"is built in, so the one in the package {packages} is ignored", "uninstall that package"
-        )
-    if points[1:]:
-        raise BrokenType(name, f"is provided by each of the packages {packages}", "uninstall all but one of them")
-    try:
-        find_package(points[0].module.partition(".")[0])
-        return _checked(name, points[0].load())
-    except BrokenType:
-        raise
-    except (Exception, SystemExit) as error:
-        raise _broken(name, error) from error
 
 
 def _checked(name: str, found: object) -> type[ResourceType]:

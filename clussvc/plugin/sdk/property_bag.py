@@ -11,7 +11,7 @@ from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.settings import PROPERTY_BYTES_MAX
 from clussvc.model.user_input.text import readable
-from clussvc.system import masking
+from clussvc.plugin import masking
 
 PROPERTIES_MAX: Final = 256
 TOTAL_BYTES_MAX: Final = 1_280_000

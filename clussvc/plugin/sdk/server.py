@@ -8,11 +8,11 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.paths import addresses, remove_runtime_directory
 from clussvc.plugin.types.base import ResourceType, values_of
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import complete_private
-from clussvc.system import masking
 from clussvc.system.host.distribution import package_hint
 
 POLL_INTERVAL_MS: Final = 25

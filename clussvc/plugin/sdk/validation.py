@@ -14,11 +14,11 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.property_bag import plain_text
 from clussvc.plugin.sdk.signatures import VALUES, has_parameters
 from clussvc.plugin.types.base import ResourceType, declares_suspension, suspension_obstacle_of
-from clussvc.system import masking
 
 TRIAL_ID: Final = ResourceId("trial")
 """The id of the resource in a test of its type."""

@@ -13,9 +13,9 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec, ResourceSpec
 from clussvc.model.resources.resource_type import PropertyInfo, complete_private, declaration_problem
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin import PUBLIC_MODULES
 from clussvc.plugin.sdk.validation import call_check, call_ready
-from clussvc.plugin.testing.harness import Harness
+from clussvc.plugin.testing.harness import Harness, node_catalogue
 from clussvc.plugin.types.base import ResourceType, is_built_in
 from clussvc.plugin.types.type_info import check_private
 
@@ -29,13 +29,26 @@ def private_imports(package: str) -> list[str]:
     """Return the imports of a package or module that come from clussvc but not from its public interface."""
     path = Path(str(importlib.import_module(package).__file__))
     sources = sorted(path.parent.rglob("*.py")) if path.name == "__init__.py" else [path]
-    allowed = (f"{package}.", "clussvc.plugin.")
     return [
         f"{source.name} imports {name}"
         for source in sources
         for name in _imported_names(source)
-        if name.partition(".")[0] in ("clussvc", "cluster_cli") and not f"{name}.".startswith(allowed)
+        if name.partition(".")[0] in ("clussvc", "cluster_cli")
+        and not f"{name}.".startswith(f"{package}.")
+        and not _is_public(name)
     ]
+
+
+def _is_public(name: str) -> bool:
+    match name.split("."):
+        case ["clussvc", "plugin"] | ["clussvc", "plugin", "API_VERSION"]:
+            return True
+        case ["clussvc", "plugin", module]:
+            return module in PUBLIC_MODULES
+        case ["clussvc", "plugin", module, member] if module in PUBLIC_MODULES:
+            return member in importlib.import_module(f"clussvc.plugin.{module}").__all__
+        case _:
+            return False
 
 
 def _imported_names(source: Path) -> Iterator[str]:
@@ -60,7 +73,7 @@ class DeclarationContract:
     @pytest.fixture
     def resource_type(self) -> type[ResourceType]:
         """The class, found through its entry point as a node finds it."""
-        return TypeCatalogue().find(self.type_name)
+        return node_catalogue().find(self.type_name)
 
     def test_the_declaration_can_be_registered(self, resource_type: type[ResourceType]) -> None:
         assert resource_type.info.name == self.type_name

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import functools
+import json
 import os
 import signal
+import subprocess
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -33,6 +37,16 @@ TIMEOUT_MS: Final = 60_000
 CHECK_INTERVAL_MS: Final = 500
 
 
+@functools.cache
+def _built_in_types() -> dict[str, str]:
+    return dict(json.loads(subprocess.check_output([sys.executable, "-m", "clussvc.service.type_list_main"])))
+
+
+def node_catalogue() -> TypeCatalogue:
+    """Return the types that the service finds in this environment."""
+    return TypeCatalogue(_built_in_types())
+
+
 class Harness:
     """Drives resources as the cluster service does. A step that the resource does not complete fails the test."""
 
@@ -53,7 +67,7 @@ class Harness:
             group=GroupId(name),
             group_name=name,
             level=LEVEL_MAX,
-            private=complete_private(TypeCatalogue().find(type_name).info, values),
+            private=complete_private(node_catalogue().find(type_name).info, values),
             providers=tuple(providers),
             looks_alive_interval_ms=CHECK_INTERVAL_MS,
             is_alive_interval_ms=CHECK_INTERVAL_MS,

@@ -54,6 +54,7 @@ from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.plugin.sdk.signatures import VALUES, has_parameters
+from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types.config_check import Trial
 from clussvc.plugin.types.handle import Copies as Copies
 from clussvc.plugin.types.handle import Finished as Finished
@@ -65,7 +66,6 @@ from clussvc.plugin.types.handle import Resource as Resource
 from clussvc.plugin.types.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.state.hooks.results import HostNeeds, ResourceProblem, Verdict, Violation
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
-from clussvc.state.replication.takeover import Backlog
 
 
 class ResourceType(ABC):
@@ -502,6 +502,11 @@ class ResourceType(ABC):
         It is as urgent as ``terminate``, and runs in a thread of its own. Raises ClusterError ``still-running`` or
         ``cannot-ask``. Any error counts as a stop failure, and the call is retried.
         """
+
+    @classmethod
+    def inner_record(cls, record: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]] | None:
+        """Return the type and the undo record of another resource, if this record contains one. Internal."""
+        return None
 
     def resource_control(self, code: str, argument: str) -> str:
         """Handle a type-specific control code.

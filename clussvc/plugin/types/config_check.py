@@ -18,9 +18,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark
 from clussvc.model.resources.traits import DISK_KIND
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.plugin.sdk.signatures import CHECK_CONFIG, has_parameters
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath, trees
 from clussvc.system.process.launch import Launch
 from clussvc.system.process.run_as import RunAs

@@ -11,8 +11,8 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
+from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types.certificates import ServerCertificate
-from clussvc.state.replication.takeover import Backlog
 
 T = TypeVar("T")
 

@@ -1,1 +1,1 @@
-"""Resource types (resource agents): the type API, the catalogue, and one package for each subject."""
+"""Resource types (resource agents), with one package for each subject."""

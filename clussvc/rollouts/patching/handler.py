@@ -62,6 +62,8 @@ _JOBS: Final = NodeTopic(PATCH_TOPIC, JobQuestion, JobStatus)
 class PatchHandler(Handler):
     """Patching of the nodes."""
 
+    operations_module = "clussvc.rollouts.patching.operations"
+
     @answers(api.patch.status)
     def status(self) -> PatchStatus:
         config = self.config

@@ -14,8 +14,8 @@ from typing import Final
 
 from clussvc.model.user_input.channel_settings import CA_FILE, MailRelay, Settings, mail_sender, relay_of, text_of
 from clussvc.model.user_input.notification import mail_recipients
+from clussvc.plugin import masking
 from clussvc.service.channels.tls import connection_problem, verifying_context
-from clussvc.system import masking
 
 _AUTHENTICATED: Final = 235
 _CONTINUE: Final = 334

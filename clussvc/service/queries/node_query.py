@@ -49,7 +49,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.handlers.package import DISK_CHECK_TOPIC, JOB_TOPIC
+from clussvc.admin.handlers.support.node_questions import DISK_CHECK_TOPIC, JOB_TOPIC
 from clussvc.api.engine.typed_state import from_json
 from clussvc.api.requests import plain
 from clussvc.consensus.transport.net_probe import probe_paths, start_echo

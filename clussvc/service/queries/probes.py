@@ -16,8 +16,7 @@ from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
-from clussvc.resources.catalogue import built_in_type, is_built_in_name
+from clussvc.resources.catalogue import built_in_type, installed_types, is_built_in_name
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.probing import can_probe, run_probes
 from clussvc.service.resource_types.second_copies import CopyDetector, SecondCopyWatch
@@ -100,7 +99,7 @@ def _may_have_probe(type_name: str) -> bool:
     """Return whether a type may have a probe. Third-party types are never imported here, so only the inspector process
     knows.
     """
-    return not is_built_in_name(type_name) or can_probe(TypeCatalogue().find(type_name))
+    return not is_built_in_name(type_name) or can_probe(installed_types().find(type_name))
 
 
 def _managed(access: ClusterAccess, run: Path) -> set[ResourceId]:

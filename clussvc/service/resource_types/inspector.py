@@ -25,12 +25,12 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.security.redaction import Redactor
-from clussvc.plugin.sdk.catalogue import BrokenType, PackageType, TypeCatalogue, package_points
+from clussvc.plugin.sdk.catalogue import BrokenType, PackageType, package_points
 from clussvc.plugin.sdk.hook_runner import run_hook
 from clussvc.plugin.sdk.validation import code_of, suspension_summary
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.config_check import ConfigCheck, has_checker, timeout_of
-from clussvc.resources.catalogue import built_in_declarations, built_in_type, is_built_in_name
+from clussvc.resources.catalogue import built_in_declarations, built_in_type, installed_types, is_built_in_name
 from clussvc.service.resource_types.packages import Inventory, Packages, Stamp, installation_stamp
 from clussvc.service.resource_types.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.setup.leftovers import guard_request
@@ -84,7 +84,7 @@ class TypeInspector:
         if config is not None:
             registered = [known.declaration for known in config.types.values() if known.declaration.api_version]
             # An upgrade with pip may replace the files before a type is needed.
-            TypeCatalogue().preload({resource.type for resource in config.resources.values()})
+            installed_types().preload({resource.type for resource in config.resources.values()})
         built_in = built_in_declarations(registered)
         inventory = self._inspect_packages(retry=config is not None)
         self.packages.store(inventory)
@@ -116,7 +116,7 @@ class TypeInspector:
         """Call a hook of a type; see ``ClusterAccess.call_hook``. What a package says is redacted."""
         try:
             if is_built_in_name(call.type):
-                return run_hook(TypeCatalogue().find(call.type), config, call)
+                return run_hook(installed_types().find(call.type), config, call)
             if not self.packages.may_define(call.type, call.hook):
                 return [Answer()] * len(call.resources)
             self.packages.require_usable(call.type)
@@ -199,13 +199,13 @@ class TypeInspector:
         """
         if not is_built_in_name(type_name):
             return None
-        found = TypeCatalogue().find(type_name)
+        found = installed_types().find(type_name)
         return None if found.runs_foreign_code else found
 
     def checker_ignores(self, type_name: str) -> frozenset[str]:
         """Return ``ResourceType.checker_ignores``."""
         if is_built_in_name(type_name):
-            return TypeCatalogue().find(type_name).checker_ignores
+            return installed_types().find(type_name).checker_ignores
         known = self.packages.inventory.types.get(type_name.casefold())
         return known.checker_ignores if known else frozenset()
 
@@ -284,7 +284,7 @@ class TypeInspector:
     def suspension_summary(self, type_name: str) -> str:
         """Describe whether resources of the type can be suspended; empty if it is not installed."""
         if is_built_in_name(type_name):
-            return suspension_summary(TypeCatalogue().find(type_name))
+            return suspension_summary(installed_types().find(type_name))
         try:
             return str(self._ask({"ask": "suspension", "type": type_name, "values": {}})["summary"])
         except ClusterError:

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from clussvc.admin.packages import discovery
 from clussvc.model.problems import Health, Problem
+from clussvc.resources.manifests import PACKAGES
 
 
 def package_problems(node_name: str) -> list[Problem]:
     """Return a problem for each broken or ignored package. Each is imported in a process of its own."""
     faults = {
-        word: f"The command name of the package {package} is taken or invalid" for word, package in discovery.ignored()
+        word: f"The command name of the package {package} is taken or invalid" for word, package in PACKAGES.ignored()
     }
-    for manifest in discovery.installed(fresh=True):
+    for manifest in PACKAGES.installed(fresh=True):
         from clussvc.admin.packages import guard
 
-        faults[manifest.word] = guard.try_import("cluster_cli.package_check", manifest.word)
+        faults[manifest.word] = guard.run_trial("cluster_cli.package_check", manifest.word)
     return [
         Problem(
             code=discovery.BROKEN,

@@ -16,7 +16,7 @@ from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.states import StateChangeReason
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.plugin.sdk.property_bag import PropertyBag, plain_text
@@ -24,7 +24,7 @@ from clussvc.plugin.sdk.provider import ProviderHandle, provider_in, providers_i
 from clussvc.plugin.sdk.run_command import run_command
 from clussvc.plugin.sdk.signatures import has_parameters
 from clussvc.plugin.types.base import Resource, ResourceType
-from clussvc.system import masking
+from clussvc.resources.catalogue import installed_types
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.process.launch import Launch, through_setpriv
 from clussvc.system.process.run_as import RunAs
@@ -138,7 +138,7 @@ def run_probes(probes: Sequence[ResourceProbe], node_name: str, limit_s: float =
 
 def _run_one(probe: ResourceProbe, resource: ProbedResource) -> Activity | None:
     try:
-        of_type = TypeCatalogue().find(probe.type)
+        of_type = installed_types().find(probe.type)
     except ClusterError:
         return None  # Validation reports a missing type.
     if not can_probe(of_type):

@@ -10,8 +10,8 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import index_of
 from clussvc.model.problems import Problem
-from clussvc.plugin.sdk.catalogue import TypeCatalogue, defines
-from clussvc.resources.catalogue import is_built_in_name
+from clussvc.plugin.sdk.catalogue import defines
+from clussvc.resources.catalogue import installed_types, is_built_in_name
 from clussvc.service.resource_types.package_check import package_problems
 from clussvc.service.resource_types.packages import Packages, Stamp
 from clussvc.state.hooks.calls import CallHook, visible_part
@@ -97,7 +97,7 @@ class ProblemCache:
 
 def _has_built_in_hook(type_name: str) -> bool:
     try:
-        return is_built_in_name(type_name) and defines(TypeCatalogue().find(type_name), "find_problems")
+        return is_built_in_name(type_name) and defines(installed_types().find(type_name), "find_problems")
     except ClusterError:
         return False  # Its resources fail with that error.
 

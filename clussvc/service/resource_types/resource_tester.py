@@ -39,8 +39,8 @@ from clussvc.model.states import ResourceState
 from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.store import StoredLog, store_directory
 from clussvc.plugin.monitor_link.standalone_monitor import StandaloneMonitor
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import TRIAL_ID, call_check, call_ready, call_suspension_obstacle
+from clussvc.resources.catalogue import installed_types
 from clussvc.system.files import read_or_empty
 from clussvc.system.process.cgroups import ControlGroup, freezer_problem
 from clussvc.system.process.tree import (
@@ -110,7 +110,7 @@ def values_of(info: TypeDeclaration, first: str, given: Mapping[str, str]) -> di
 
 def run_resource_test(type_name: str, first: str, given: Mapping[str, str]) -> ResourceTestResult:
     """Test a resource of this type. Raises ClusterError if the test cannot start."""
-    found = TypeCatalogue().find(type_name)
+    found = installed_types().find(type_name)
     values = values_of(found.info, first, given)
     outcome = ResourceTestResult()
     questions: dict[str, Callable[[], Sequence[str]]] = {
@@ -248,7 +248,7 @@ class _LifecycleTest:
                     f"No failure was detected for {NOTICE_S:.0f} s after its processes were killed. If it needs them, "
                     "is_alive must check that it works."
                 )
-                if TypeCatalogue().find(self._spec.type).must_notice_kill:
+                if installed_types().find(self._spec.type).must_notice_kill:
                     problem.append("the health checks of the script report it alive although nothing runs")
 
     def _settled(self, *states: ResourceState, limit_s: float | None = None) -> ResourceReported:
@@ -294,7 +294,7 @@ class _LifecycleTest:
         ]
         self._outcome.said += dict.fromkeys(warned)
         known = " ".join(step.trouble for step in self._outcome.steps)
-        pattern = TypeCatalogue().find(self._spec.type).fatal_warnings
+        pattern = installed_types().find(self._spec.type).fatal_warnings
         matches = (re.search(pattern, text, re.DOTALL) for text in warned if pattern)
         errors = dict.fromkeys(match[0] for match in matches if match)
         if new := [error[:PROBLEM_CHARS_MAX] for error in errors if error not in known]:

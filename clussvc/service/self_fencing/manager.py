@@ -20,11 +20,11 @@ from clussvc.monitor.fencing.cluster_methods import ClusterMethods, Findings
 from clussvc.monitor.fencing.machine import Machine
 from clussvc.monitor.fencing.self_fence import SelfFenceMethod, fence_self
 from clussvc.monitor.fencing.watchdog import WatchdogClock, WatchdogFeeder
+from clussvc.plugin.masking import head
 from clussvc.quorum.membership.self_fencing import METHODS_OF_SETTING, WATCHDOG_S_MIN, watchdog_timeout_s
 from clussvc.service.self_fencing.file_methods import FileMethods
 from clussvc.setup.node_config import NodeConfig
 from clussvc.state.updates import ReportSelfFencing, Update
-from clussvc.system.masking import head
 
 CHECK_INTERVAL_S: Final = 2.0
 RETRY_S: Final = 5.0

@@ -70,9 +70,9 @@ class OperationWorker:
 
 def run_operation(access: ClusterAccess, operation: Operation) -> None:
     """Claim the operation, and run it until it ends or is interrupted."""
-    from clussvc.admin.handlers.registry import HANDLERS
     from clussvc.admin.operations.in_service import ServiceDriver
     from clussvc.api.engine.cluster import Interrupted
+    from clussvc.service.features import HANDLERS
 
     driver = ServiceDriver(access, operation, HANDLERS)
     with contextlib.suppress(Interrupted):

@@ -80,7 +80,7 @@ def apply(config: Config | None, proposal: Proposal) -> Applied:
     If that is refused too, the result holds a configuration without a cluster (see :func:`cluster_exists`) that records
     the request id.
     """
-    assert config is None or config.level >= LEVEL_MIN or not cluster_exists(config), "clussvc.migrations converts it"
+    assert config is None or config.level >= LEVEL_MIN or not cluster_exists(config), "a migration converts it first"
     return apply_with(apply_update, config, proposal)
 
 

@@ -1,1 +1,1 @@
-"""Which parallel groups may run without quorum."""
+"""Autonomous groups: which parallel groups may run without quorum."""

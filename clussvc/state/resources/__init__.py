@@ -1,1 +1,1 @@
-"""The pure rules for resources: states, restarts, dependencies, and what the core knows of types and monitors."""
+"""The rules for resources that ``apply`` checks: types, values, dependencies and disks."""

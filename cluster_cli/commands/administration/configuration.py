@@ -13,7 +13,7 @@ from clussvc.api.engine import waits
 from clussvc.api.requests import Change, Start
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands import outcomes
+from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import FILE, GROUP, NODE, TIME, Word
 from clussvc.plugin.commands.output import impact
@@ -119,7 +119,7 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
     # The service goes on after the command has stopped waiting.
     step_limit_s = max(limit_s, ADOPTION_WAIT_S) if limit_s else limit_s
     start = api.configuration.adopt([*groups], step_limit_s)
-    planned = commands.operation.plan_of(session, start)
+    planned = operations.plan_of(session, start)
     lines, data = [*planned["notes"]], {**planned["details"]}
     obstacle = data.pop("obstacle")
     if obstacle and not session.whatif:
@@ -134,9 +134,9 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
         condition = " once Pacemaker is stopped" if data["pacemaker"] else ""
         lines.append(f"These services can be adopted{condition}. Nothing was changed.")
     else:
-        row = commands.operation.complete(session, start, limit_s=limit_s)
+        row = operations.complete(session, start, limit_s=limit_s)
         if not row["ended"]:
-            message = f"The adoption has not finished yet. {commands.operation.how_to_continue(row)}"
+            message = f"The adoption has not finished yet. {operations.how_to_continue(row)}"
             raise CommandFailed(STATUS_PENDING, message, "not-adopted")
         lines.append("The running services were adopted. Check them, then run: cluster maintenance off")
     return Screen(text="\n".join(lines), data=data | {"changed": bool(data["groups"]) and not session.whatif})
@@ -353,4 +353,4 @@ def _make_in_steps(session: Session, at_once: Change, start: Start) -> None:
             "Note: The document is too large for an operation, so this command makes the steps itself. If it is "
             "interrupted, repeat it."
         )
-    commands.operation.complete(session, start, in_client=is_too_large)
+    operations.complete(session, start, in_client=is_too_large)

@@ -19,7 +19,7 @@ from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.risks import Risk, RiskKind, forced_quorum_risk
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands import outcomes
+from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import NODE, SECONDS, TEXT, Choice, Word
 from clussvc.plugin.commands.lists import split_list
@@ -248,7 +248,7 @@ def restart(session: Session, node: str | None) -> Screen:
     """Restart the cluster service while its resources keep running."""
     name = name_or_local(session, node)
     done = f"The cluster service on node '{name}' has restarted; its resources kept running."
-    return commands.operation.perform(session, api.node.restart_service(name), lambda _: outcomes.done(done))
+    return operations.perform(session, api.node.restart_service(name), lambda _: outcomes.done(done))
 
 
 @change("node start", local=True)

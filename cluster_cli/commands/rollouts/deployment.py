@@ -13,13 +13,12 @@ from clussvc.api.support.arguments import Assigned
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands import preview, secret_values
+from clussvc.plugin.commands import operations, preview, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query, together
 from clussvc.plugin.commands.kinds import FILE, GROUP, PROPERTY, RESOURCE, Amount, Number
 from clussvc.plugin.commands.output import layout, screen
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed, Session, UsageError
-from cluster_cli import commands
 from cluster_cli.commands import properties, yaml_file
 from cluster_cli.output import render
 
@@ -184,7 +183,7 @@ def rollback(
 
 def _deploy(session: Session, start: Start) -> Screen:
     session.busy("Checking the nodes...")
-    planned = commands.operation.plan_of(session, start)
+    planned = operations.plan_of(session, start)
     details = planned["details"]
     for note in planned["notes"]:
         session.note(note)
@@ -199,7 +198,7 @@ def _deploy(session: Session, start: Start) -> Screen:
     for note in planned["notes"]:
         session.announce(note)
     session.tolerates_kills = True
-    return commands.operation.run(session, start, lambda row: _deployed(session, row, details))
+    return operations.run(session, start, lambda row: _deployed(session, row, details))
 
 
 def _dry_run(session: Session, planned: OperationPreview) -> Screen:

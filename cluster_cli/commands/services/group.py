@@ -9,7 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
 from clussvc.model.win32 import Win32
-from clussvc.plugin.commands import outcomes
+from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import GROUP, NODE, TEMPLATE, TEXT
 from clussvc.plugin.commands.output.screen import Screen
@@ -135,7 +135,7 @@ def delete(session: Session, group: str) -> Screen:
     session.progress(f"Deleting resource group '{name}'...")
     if in_two_steps and not session.whatif:
         session.guard_previous_release(api.cluster.change_many(changes))
-        commands.operation.complete(session, api.group.delete_with_resources(name))
+        operations.complete(session, api.group.delete_with_resources(name))
     else:
         session.change_many(changes)
     if replicas:

@@ -19,6 +19,7 @@ from clussvc.plugin.commands.output import layout
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.secret_values import Values
 from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli import commands
 from cluster_cli.commands import common
 from cluster_cli.output import tables
@@ -89,7 +90,7 @@ def _resources(
     from clussvc.plugin.commands import templates
     from cluster_cli.commands.services import former_directories
 
-    template = templates.find_template(template_name)
+    template = templates.Templates(PACKAGES).find(template_name)
     given = former_directories.with_former_defaults(session, template, name, given)
     changes = template.resources_for(name, given, lists=lists)
     if any(group.shared for group in template.groups):

@@ -7,10 +7,9 @@ from typing import Final
 from clussvc import api
 from clussvc.api.engine import waits
 from clussvc.api.support.owners import Owner
-from clussvc.plugin.commands import outcomes
+from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
-from cluster_cli import commands
 from cluster_cli.commands import common
 
 WAIT_S: Final = 20.0
@@ -29,7 +28,7 @@ def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
         limit_s = session.bounded_limit_s(STEP_S)
         start = api.group.rolling_restart if is_group else api.resource.rolling_restart
         step_s = None if limit_s is None else max(limit_s, STEP_S)
-        return commands.operation.perform(session, start(name, step_s), lambda _: common.table(session, kind, shown))
+        return operations.perform(session, start(name, step_s), lambda _: common.table(session, kind, shown))
     session.progress(f"Restarting {kind} '{name}'...\n")
     dependents = waits.online_dependents(session.cluster, [group])
     session.change(api.group.restart(name) if is_group else api.resource.restart(name))

@@ -16,6 +16,7 @@ from clussvc.plugin.commands.kinds import FILE, TEMPLATE, TYPE, Amount
 from clussvc.plugin.commands.output import layout
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import STATUS_RESOURCE_FAILED, Session
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli.commands import common, properties
 from cluster_cli.output import render, tables
 
@@ -145,7 +146,7 @@ def list_templates(session: Session) -> Screen:
     """List templates."""
     from clussvc.plugin.commands import templates
 
-    current = templates.current_templates(session.note)
+    current = templates.Templates(PACKAGES).current(session.note)
     lines = layout.table(("TEMPLATE", "DESCRIPTION"), [(one.name, one.description) for one in current], session.paint)
     return Screen(text="\n".join(lines), data=[asdict(one) for one in current])
 
@@ -156,7 +157,7 @@ def show_template(session: Session, template: str) -> Screen:
     """Show the values that a template takes."""
     from clussvc.plugin.commands import templates
 
-    one = templates.find_template(template)
+    one = templates.Templates(PACKAGES).find(template)
     rows = [
         (
             name,
@@ -176,7 +177,7 @@ def templates_with_values() -> Screen:
     """List the templates with the values that each takes, as cluster.exe does."""
     from clussvc.plugin.commands import templates
 
-    known = list(templates.all_templates())
+    known = list(templates.Templates(PACKAGES).all())
     lines = ["Listing all templates. Usage: cluster group NAME /create /template:TEMPLATE VALUE=... VALUE=..."]
     for one in known:
         if one.replaced_by:

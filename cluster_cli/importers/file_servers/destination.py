@@ -9,6 +9,7 @@ from clussvc import api
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import CommandFailed, Session
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.mirror.values import DISK_TYPES
 from cluster_cli.importers.file_servers.plan import Destination, Properties
 from cluster_cli.importers.plans import PlannedResource
@@ -51,7 +52,7 @@ def _new(group: str, given: dict[str, str]) -> Destination:
     if "," in given["address"]:
         remedy = "For several, create the group from the template virtual-server, and import into it."
         raise CommandFailed(Win32.INVALID_PARAMETER, f"Give one address. {remedy}", "bad-argument")
-    changes = templates.find_template("file-server").resources_for(group, given)
+    changes = templates.Templates(PACKAGES).find("file-server").resources_for(group, given)
     created = [
         PlannedResource(
             name=each.argument("name"),

@@ -14,13 +14,15 @@ import pytest
 from clussvc import api
 from clussvc.admin.checks import deploy_tokens
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from clussvc.admin.handlers.registry import HANDLERS, make_handlers
+from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role, caller_by_certificate, caller_by_uid, find_role, operators_gid
 from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.consensus.transport.authority import Authority
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.api_tokens import hash_of
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 
@@ -40,7 +42,7 @@ def exposed() -> list[tuple[str, str]]:
 def test_every_exposed_method_declares_a_role() -> None:
     """A method without a role would be open to everyone."""
     assert len(exposed()) > 50
-    assert set(exposed()) == {(each.object, each.method) for each in api.declarations()}
+    assert set(exposed()) == {(each.object, each.method) for each in PACKAGES.declarations()}
 
 
 def test_client_and_server_agree_on_the_object_names() -> None:

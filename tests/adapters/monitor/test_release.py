@@ -27,10 +27,10 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.settings import auto_timing
 from clussvc.model.states import ResourceState
 from clussvc.monitor.client import leftovers
-from clussvc.monitor.client.leftovers import Leftovers
+from clussvc.monitor.client.leftovers import Leftovers, release_leftovers
 from clussvc.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
-from clussvc.plugin.monitor_link.connection import MonitorClient
+from clussvc.plugin.monitor_link.connection import MonitorClient, OutsideRelease
 from clussvc.service.workers.health_probe import count_processes
 from clussvc.system.process import cgroups, exiting
 from clussvc.system.process.tree import kill_all, started_at
@@ -167,7 +167,13 @@ def guarded(tmp_path: Path, monkeypatch):
     monkeypatch.setattr(leftovers, "KILL_TIMEOUT_MS", BUDGET_MS)
     driver = Driver(tmp_path / "run")
     report = driver._reports.put
-    driver.host = MonitorClient(COMMAND, driver.directory, report, hang_ms=3_600_000, on_released=report)
+    driver.host = MonitorClient(
+        COMMAND,
+        driver.directory,
+        report,
+        hang_ms=3_600_000,
+        release=OutsideRelease(make_harmless=release_leftovers, report=report),
+    )
     yield driver.start()
     driver.finish()
 

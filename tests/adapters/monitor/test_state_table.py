@@ -12,7 +12,7 @@ import pytest
 from clussvc.model.monitor_messages import CloseResource, OpenResource
 from clussvc.monitor.calls import timeouts
 from clussvc.monitor.runner import ResourceMonitor
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import installed_types
 from tests.adapters.resources.conftest import spec, wait_until
 
 
@@ -21,7 +21,7 @@ def monitor(tmp_path: Path) -> Iterator[ResourceMonitor]:
     """A monitor without a service, whose main loop has not started."""
     ours, theirs = socket.socketpair()
     with ours, theirs:
-        made = ResourceMonitor(theirs, tmp_path, TypeCatalogue())
+        made = ResourceMonitor(theirs, tmp_path, installed_types())
         made._link.gone = True
         yield made
 

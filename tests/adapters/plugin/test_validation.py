@@ -9,17 +9,17 @@ import time
 from pathlib import Path
 from typing import ClassVar
 
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import call_check, call_ready
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import ResourceTypeInfo
+from clussvc.resources.catalogue import installed_types
 
 ALIVE = "def is_alive(resource):\n    return True\nlooks_alive = is_alive\n"
 
 
 def ready(type_name: str, **values: object) -> tuple[str, ...]:
-    return call_ready(TypeCatalogue().find(type_name), values).problems
+    return call_ready(installed_types().find(type_name), values).problems
 
 
 def script(folder, text: str) -> dict[str, str]:
@@ -28,7 +28,7 @@ def script(folder, text: str) -> dict[str, str]:
     return {"ScriptFilepath": str(path)}
 
 
-SCRIPT = TypeCatalogue().find("Generic Script")
+SCRIPT = installed_types().find("Generic Script")
 
 
 def test_check_and_ready_of_a_script_are_called(tmp_path) -> None:

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.application.generic_application import GenericApplication
 from clussvc.service.resource_types.probing import run_probes
 from clussvc.system.process.tree import RESOURCE_MARKER
@@ -22,7 +22,7 @@ ONLINE = "def online(resource):\n    raise AssertionError('a probe starts nothin
 
 
 def probe(type_name: str, limit_s: float = 30, **values: object) -> Activity | None:
-    complete = complete_private(TypeCatalogue().find(type_name).info, values)
+    complete = complete_private(installed_types().find(type_name).info, values)
     asked = ResourceProbe(resource="r", name="R", group_name="G", type=type_name, values=complete)
     return run_probes([asked], "NODE1", limit_s).get("r")
 

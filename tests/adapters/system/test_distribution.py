@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from clussvc.diagnostics.validate.host.needs import node_needs
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import call_ready
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.messaging.installation import rabbitmq_directory
 from clussvc.resources.types.messaging.message_queuing import MessageQueuing
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
@@ -118,7 +118,7 @@ def test_a_link_on_path_is_not_another_postgresql(tmp_path):
 )
 def test_readiness_checks_name_the_package(tmp_path, monkeypatch, release, type_name, values, hint):
     monkeypatch.setattr(distribution, "ROOT", make_root(tmp_path, release).root)
-    found = TypeCatalogue().find(type_name)
+    found = installed_types().find(type_name)
     assert hint in ";".join((*call_ready(found, complete_private(found.info, values)).problems, ""))
 
 

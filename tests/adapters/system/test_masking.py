@@ -11,6 +11,7 @@ import pytest
 
 from clussvc.model.security.redaction import Redactor
 from clussvc.monitor.fencing.agent_run import run_agent
+from clussvc.plugin.masking import head, last_line, read_tail, tail
 from clussvc.rollouts.patching.node import jobs
 from clussvc.system import masking
 
@@ -49,19 +50,19 @@ def test_no_cut_leaves_a_part_of_a_secret(values, knows_marks):
     text = f"it got {SECRET} and ended"
     for length in range(len(text) + 1):
         file = io.BytesIO(text.encode())
-        for cut in (masking.head(text, length), masking.tail(text, length), masking.read_tail(file, length)):
+        for cut in (head(text, length), tail(text, length), read_tail(file, length)):
             assert len(cut) <= length
             assert not re.search("[A-Z]", cut.replace(SECRET, ""))
 
 
 def test_a_cut_does_not_hide_the_pattern_of_an_unknown_secret():
-    assert "*** end" == masking.tail("prog --password UNKNOWN end", 9)
-    assert "db://app:***" == masking.head("db://app:UNKNOWN@host", 13)
+    assert "*** end" == tail("prog --password UNKNOWN end", 9)
+    assert "db://app:***" == head("db://app:UNKNOWN@host", 13)
 
 
 def test_the_last_line_may_end_a_secret():
     know({"Password": "FIRST\nLAST"})
-    assert "*** end" == masking.last_line("got FIRST\nLAST end")
+    assert "*** end" == last_line("got FIRST\nLAST end")
 
 
 def test_names_of_objects_and_forgotten_secrets_are_not_masked():

@@ -10,8 +10,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.diagnostics.validate.claims import claim_findings
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.claims import parse_claim
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
-from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations, installed_types
 from clussvc.resources.types.ocf.claims import CLAIMED
 from clussvc.service.resource_types.inspector import TypeInspector
 from cluster_cli.main import execute
@@ -55,7 +54,7 @@ def create(run, name, group, type_name, values, status=0):
 def test_every_type_declares_claims_or_has_a_reason():
     exempt = {name for names in CLAIM_NOTHING.values() for name in names.split(", ")}
     for info in built_in_declarations():
-        of_type = TypeCatalogue().find(info.name)
+        of_type = installed_types().find(info.name)
         assert bool(info.claims or of_type.claimed or "claims" in vars(of_type)) != (info.name in exempt), info.name
         assert vars(of_type).get("claimed", {}).keys() <= {each.name for each in info.private}
 
@@ -181,7 +180,7 @@ def test_a_refusal_uses_the_documented_name_of_the_type(run):
 
 def test_a_failed_query_is_neither_taken_for_no_claim_nor_cached(monkeypatch):
     answers = [ClusterError("cannot-ask", "systemd is busy", retryable=True), ["unit:a.service"]]
-    monkeypatch.setattr(TypeCatalogue().find("Generic Service"), "claims", Mock(side_effect=answers))
+    monkeypatch.setattr(installed_types().find("Generic Service"), "claims", Mock(side_effect=answers))
     inspector, questions = TypeInspector(), [("Generic Service", {"ServiceName": "a"})]
 
     with pytest.raises(ClusterError, match="systemd is busy"):

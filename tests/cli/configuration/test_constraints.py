@@ -165,7 +165,7 @@ def test_metrics_show_capacity_and_blocked_groups(shop):
     def gauges():
         found = {
             family.name.removeprefix("clussvc_"): [(*[*one.labels.values()][1:], one.value) for one in family.samples]
-            for family in health_families(assess(shop.access.config(), shop.access.view()))
+            for family in health_families(assess(shop.access, shop.access.config(), shop.access.view()))
         }
         return found["node_limit"], found["node_usage"], dict(found["group_blocked"])["WEB"]
 

@@ -2,10 +2,9 @@
 
 import pytest
 
-from clussvc.admin.packages.discovery import manifest_of
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands.actions import Action
-from clussvc.resources.manifests import BUILT_IN
+from clussvc.resources.manifests import BUILT_IN, PACKAGES
 from cluster_cli.console import action_forms
 from cluster_cli.console.action_forms import forms_of
 
@@ -24,7 +23,7 @@ def test_every_command_for_an_existing_object_has_an_action(monkeypatch):
 
 @pytest.mark.parametrize("word", ["postgresql", "mariadb"])
 def test_only_a_destructive_action_can_restore_in_place(word):
-    forms = {form["label"]: form for form in forms_of(manifest_of(word), "group", "SQL")}
+    forms = {form["label"]: form for form in forms_of(PACKAGES.manifest_of(word), "group", "SQL")}
 
     required = {field["name"]: field["required"] for field in forms["Restore into a new group"]["fields"]}
     assert required["into"]
@@ -39,4 +38,4 @@ def test_a_mistake_in_an_action_is_named(monkeypatch, action):
     monkeypatch.setitem(action_forms.DECLARED, (action.command, action.label), ("Mirror", action))
 
     with pytest.raises(ClusterError, match=r"unknown .*typo"):
-        forms_of(manifest_of("mirror"), "group", "DATA")
+        forms_of(PACKAGES.manifest_of("mirror"), "group", "DATA")

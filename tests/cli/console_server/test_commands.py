@@ -28,6 +28,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.plugin.commands import declaration, kinds
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import CommandFailed
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli import routing
 from cluster_cli.commands.catalogue import all_commands, commands_of
 from cluster_cli.console import confinement
@@ -143,7 +144,7 @@ def machine(monkeypatch, tmp_path, file_events):
 
 
 def test_no_command_uses_a_file_a_program_or_standard_input(page, machine, monkeypatch):
-    manifests = discovery.manifests(fresh=True)
+    manifests = PACKAGES.manifests(fresh=True)
     monkeypatch.setattr(discovery, "manifests", lambda fresh=False: manifests)  # Saves a scan for each call.
     for command in all_commands():
         variants = [{}]
@@ -217,7 +218,7 @@ def test_no_request_or_command_allows_a_role_more_than_pyro_does(page, machine, 
     monkeypatch.setattr(Handler, "require", spy)
     monkeypatch.setattr(page.access, "wait_for_index", lambda index, timeout_ms: True)
     page.access.quorum = False  # Every request meets the same configuration.
-    for declared in api.declarations():
+    for declared in PACKAGES.declarations():
         is_offered = isinstance(declared, QueryType) and declared.nature in ("read", "action")
         if declared.role > role or not is_offered:
             arguments = ["x"] * (len(declared.parameters) - len(declared.defaults))

@@ -14,7 +14,7 @@ __all__ = ["cluster"]
 
 
 def missed(cluster):
-    families = health_families(assess(cluster.access.config(), cluster.access.view()))
+    families = health_families(assess(cluster.access, cluster.access.config(), cluster.access.view()))
     (family,) = [family for family in families if family.name == "clussvc_group_recovery_time_missed"]
     return [sample.value for sample in family.samples]
 

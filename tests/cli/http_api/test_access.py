@@ -11,11 +11,11 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role, on_behalf
 from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.consensus.database.rows import later_row, with_later
 from clussvc.model.records import Selection
+from clussvc.service.features import HANDLERS
 from clussvc.system.codec import decode_config, encode_config
 from cluster_cli.http_api import callers, openapi
 from cluster_cli.http_api.routes import routes

@@ -14,6 +14,7 @@ from openapi_spec_validator import OpenAPIV31SpecValidator
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli.http_api import openapi
 from cluster_cli.http_api.routes import routes
 from tests.cli.fake_access import NODES, FakeAccess
@@ -32,7 +33,7 @@ def test_the_served_document_is_valid_and_has_every_request(server):
     document = server.with_token("read-only").get("openapi.json").body
 
     OpenAPIV31SpecValidator(document).validate()
-    served = [declaration for declaration in api.declarations() if declaration.nature != "console"]
+    served = [declaration for declaration in PACKAGES.declarations() if declaration.nature != "console"]
     assert sum("post" in item for item in document["paths"].values()) == len(served)
 
 

@@ -13,6 +13,7 @@ from clussvc.groups.providers import mount_point_of
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import Session
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.mirror.exporter import metrics as mirror_families
 from clussvc.state.apply.replicas.outdated_history import await_positions
 from clussvc.state.updates import ReportReplicaStatus
@@ -58,9 +59,11 @@ def files(run, access):
     access.report_in_sync("FILES Disk", "NODE1", "NODE2")
 
 
-@pytest.mark.parametrize("name", [each.name for each in templates.current_templates() if "disk" in each.values])
+@pytest.mark.parametrize(
+    "name", [each.name for each in templates.Templates(PACKAGES).current() if "disk" in each.values]
+)
 def test_a_template_takes_a_mirror_in_place_of_its_disk(run, access, name):
-    declared = templates.find_template(name).values
+    declared = templates.Templates(PACKAGES).find(name).values
     values = {key: REQUIRED.get(key, "/x") for key, each in declared.items() if each.default is None and key != "disk"}
     values |= {key: value for key, value in (("unit", "x"), ("disks", "x.img")) if key in declared}
 

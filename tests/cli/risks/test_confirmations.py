@@ -10,10 +10,10 @@ import pytest
 
 from clussvc.admin.client import connect
 from clussvc.plugin.commands.output import impact
-from clussvc.plugin.commands.session import Session
 from cluster_cli.cluster_exe.execution import run_command
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.commands.services import moving
+from cluster_cli.session import ProgramSession
 from tests.cli.configuration.test_restore import cluster
 
 pytestmark = pytest.mark.suite("loopback")
@@ -43,7 +43,7 @@ def answer(monkeypatch):
 
 
 def run(cluster, line):
-    session = Session(socket_path=cluster.socket, json=True, accepted={"all"}, whatif="/whatif" in line)
+    session = ProgramSession(socket_path=cluster.socket, json=True, accepted={"all"}, whatif="/whatif" in line)
     try:
         return run_command(parse(shlex.split(line)), session).data
     finally:

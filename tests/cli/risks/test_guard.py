@@ -18,6 +18,7 @@ from clussvc.api.support.arguments import assigned
 from clussvc.api.support.signatures import argument_types
 from clussvc.model.security.risks import RiskKind
 from clussvc.plugin.commands.session import ACCEPTED_BY_WINDOWS
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.postgresql.config.openings import hba_openings
 from clussvc.state.updates import StopNode
 from cluster_cli.http_api.routes import routes
@@ -29,7 +30,7 @@ from tests.cli.http_api.support import served_api
 pytestmark = pytest.mark.suite("loopback")
 
 NEEDS_FORCE, CANCELLED = 7, 1223 & 0xFF
-CHANGING = [declared for declared in api.declarations() if isinstance(declared, ChangeType | StartType)]
+CHANGING = [declared for declared in PACKAGES.declarations() if isinstance(declared, ChangeType | StartType)]
 NAME_OF = {"Group": "DB", "Resource": "DATA", "Node": "NODE2", "Fence": "power", "Deployment": "DB", "Patch": "NODE2"}
 VALUE_OF = {"node": "NODE1", "to": "NODE2", "provider": "IDLE", "group": "IDLE", "new_name": "OTHER", "kind": "group"}
 PROGRAM = "CommandLine=/bin/true User=nobody"
@@ -153,7 +154,7 @@ def ids(risks):
 
 
 def test_every_request_with_a_side_effect_declares_its_risks():
-    acting = [one for one in api.declarations() if not isinstance(one, QueryType) or one.nature != "read"]
+    acting = [one for one in PACKAGES.declarations() if not isinstance(one, QueryType) or one.nature != "read"]
     assert len(acting) > 100
     assert [declared.name for declared in acting if declared.risks is None] == []
 

@@ -9,8 +9,7 @@ import pytest
 from clussvc.admin.document import changes_to, document_of, with_aliases
 from clussvc.admin.server import AdminServer
 from clussvc.model.aliases import ALIASES, resolve_alias
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
-from clussvc.resources.catalogue import BUILT_IN
+from clussvc.resources.catalogue import BUILT_IN, installed_types
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 
@@ -45,7 +44,7 @@ def test_released_aliases_are_kept():
 @pytest.mark.parametrize(("alias", "stored"), TYPE_ALIASES)
 def test_a_type_alias_names_a_built_in_type(alias, stored):
     assert stored in BUILT_IN and alias not in BUILT_IN
-    assert TypeCatalogue().find(alias).info.name == stored
+    assert installed_types().find(alias).info.name == stored
 
 
 @pytest.mark.parametrize(("alias", "stored"), TYPE_ALIASES)

@@ -7,12 +7,12 @@ import uuid
 
 import pytest
 
-from clussvc import api
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
 from clussvc.api.support.signatures import argument_types
 from clussvc.model.errors import ClusterError
+from clussvc.resources.manifests import PACKAGES
 from clussvc.state.updates import Rename
 from clussvc.system.codec import from_plain
 from tests.cli.fake_access import FakeAccess
@@ -64,7 +64,7 @@ def calls_without_id(declared):
 
 
 def test_every_change_is_refused_for_its_arguments(access, client):
-    changes = [declared for declared in api.declarations() if not isinstance(declared, QueryType)]
+    changes = [declared for declared in PACKAGES.declarations() if not isinstance(declared, QueryType)]
     before = list(access.executed)
     for declared in changes:
         for arguments in calls_without_id(declared):

@@ -9,6 +9,7 @@ from clussvc import api
 from clussvc.api.requests import MODULES as API_MODULES
 from clussvc.api.requests import WORDS, StartType
 from clussvc.api.support.owners import OBJECT_OF_KIND
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli.cluster_exe.derived import object_of
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.cluster_exe.spec import declared_command
@@ -115,7 +116,7 @@ def test_no_request_is_missing_from_a_syntax(entries):
     reached = requests_from([*entries(), "cluster_cli.nlb.commands.run"])
     reached |= {f"{name}.{method}" for name in OBJECT_OF_KIND.values() for method in OF_ALL_KINDS}
 
-    missing = {declared.name for declared in api.declarations()} - reached - OF_ONE_SYNTAX.keys()
+    missing = {declared.name for declared in PACKAGES.declarations()} - reached - OF_ONE_SYNTAX.keys()
 
     assert missing == WITHOUT_A_COMMAND.keys()
 

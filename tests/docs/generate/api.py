@@ -6,9 +6,9 @@ import inspect
 import itertools
 from collections.abc import Callable
 
-from clussvc import api
 from clussvc.admin.client import ClusterClient, connect
 from clussvc.api.requests import Declaration, QueryType, StartType
+from clussvc.resources.manifests import PACKAGES
 from cluster_cli.http_api.errors import STATUSES
 from cluster_cli.http_api.routes import Route, routes
 from tests.docs.generate.markdown import code, from_docstring, section, table
@@ -40,7 +40,7 @@ def _method_item(declared: Declaration) -> str:
 
 
 def _methods() -> str:
-    by_object = itertools.groupby(api.declarations(), lambda declared: declared.object)
+    by_object = itertools.groupby(PACKAGES.declarations(), lambda declared: declared.object)
     return "".join(section(name, "".join(map(_method_item, declarations))) for name, declarations in by_object)
 
 

@@ -13,10 +13,9 @@ from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration,
 from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.plugin.commands import templates
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import suspension_summary
-from clussvc.resources.catalogue import built_in_declarations
-from clussvc.resources.manifests import BUILT_IN
+from clussvc.resources.catalogue import built_in_declarations, installed_types
+from clussvc.resources.manifests import BUILT_IN, PACKAGES
 from tests.cli.fake_access import FakeAccess
 from tests.docs.generate.markdown import code, from_help, section, table
 
@@ -74,7 +73,7 @@ def _type_section(info: TypeDeclaration) -> str:
         display_name(info.name),
         info.description,
         f"Required dependency: {', '.join(needed)}." if needed else "",
-        f"Can be suspended: {suspension_summary(TypeCatalogue().find(info.name))}",
+        f"Can be suspended: {suspension_summary(installed_types().find(info.name))}",
         table(("Property", "Kind", "Default", "Description"), map(_private_row, info.private)) if info.private else "",
         "This type also accepts other properties." * info.extensible,
         depth=2,
@@ -94,7 +93,7 @@ def _template_section(template: templates.Template) -> str:
 
 def _templates() -> str:
     """Return the shipped templates, whatever has been added on this machine."""
-    directories = (templates.SHIPPED, *(directory_of(manifest) / "templates" for manifest in BUILT_IN))
+    directories = (PACKAGES.templates, *(directory_of(manifest) / "templates" for manifest in BUILT_IN))
     paths = sorted((path for directory in directories for path in directory.glob("*.toml")), key=lambda path: path.stem)
     shipped = map(templates._read, paths)
     return "".join(_template_section(template) for template in shipped if not template.replaced_by)

@@ -14,28 +14,12 @@ from types import ModuleType
 
 from clussvc.model.resources import traits
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.plugin import PUBLIC_MODULES
 from clussvc.plugin.replication import RebuildableType, ReplicaType, RestoreTestable
 from clussvc.plugin.types import Capability, PropertyInfo, Resource, ResourceType
 from clussvc.resources.types.script.generic_script import ScriptResource
 from tests.docs.generate.markdown import code, section
 from tests.docs.generate.members import described, members, signature, statements
-
-_MODULES = (
-    "types",
-    "paths",
-    "masking",
-    "data_warnings",
-    "replication",
-    "readers",
-    "takeover",
-    "metrics",
-    "jobs",
-    "requests",
-    "handler",
-    "operations",
-    "commands",
-    "testing",
-)
 
 _ON_OTHER_PAGES = {
     "api": "../reference/api.md",
@@ -167,7 +151,7 @@ def _module_section(package: ModuleType, earlier: dict[tuple[str, int], str]) ->
 def _exports() -> str:
     earlier: dict[tuple[str, int], str] = {}
     sections = []
-    for name in _MODULES:
+    for name in PUBLIC_MODULES:
         sections.append(_module_section(importlib.import_module(f"clussvc.plugin.{name}"), earlier))
     return "".join(sections)
 

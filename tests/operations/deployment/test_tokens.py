@@ -7,7 +7,6 @@ from dataclasses import replace
 import pytest
 
 from clussvc import api
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.operations.in_service import HandlerConnection
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.engine.cluster import Failed
@@ -17,6 +16,7 @@ from clussvc.consensus.database.rows import later_row, with_later
 from clussvc.model.security.api_tokens import hash_of
 from clussvc.rollouts.deployment.handler.access import allow_list
 from clussvc.rollouts.deployment.handler.revisions import content_of
+from clussvc.service.features import HANDLERS
 from clussvc.state.resources.known_types import find_type
 from clussvc.system.codec import decode_config, encode_config
 from clussvc.system.syscalls import wall_ms

@@ -10,7 +10,6 @@ from typing import get_args, get_origin
 import pytest
 
 from clussvc import api
-from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.visibility.token_access import TokenAccess
 from clussvc.api.engine.cluster import Failed
@@ -24,6 +23,8 @@ from clussvc.model.security.api_tokens import hash_of
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from clussvc.state import updates
 from clussvc.system.syscalls import wall_ms
 from tests.operations.deployment.test_tokens import Pipeline, app
@@ -242,7 +243,7 @@ FURTHER_REQUESTS = [
 
 def markers_seen(world, who):
     """Return each marker that an answer has and its request has not, with one such request."""
-    requests = [request for declaration in api.declarations() for request in requests_of(declaration)]
+    requests = [request for declaration in PACKAGES.declarations() for request in requests_of(declaration)]
     seen = {}
     for request in (*requests, *FURTHER_REQUESTS):
         answer = world.answer(who, request)

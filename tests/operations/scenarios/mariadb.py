@@ -3,6 +3,7 @@
 from clussvc import api
 from clussvc.model.states import ResourceState
 from clussvc.plugin.commands import templates
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.mariadb import requests
 from tests.operations.harness import Scenario, cancel, lose_coordinator
 
@@ -17,8 +18,10 @@ SOURCE = {
 
 
 def adoption():
-    changes = templates.find_template("mariadb-ha").resources_for(
-        "DB", {"address": "192.0.2.50/24", "read": "192.0.2.51/24"}
+    changes = (
+        templates.Templates(PACKAGES)
+        .find("mariadb-ha")
+        .resources_for("DB", {"address": "192.0.2.50/24", "read": "192.0.2.51/24"})
     )
     return requests.adopt("DB", "NODE2", "/var/lib/mysql", [api.group.create("DB"), *changes])
 

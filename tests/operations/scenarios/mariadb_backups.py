@@ -3,6 +3,7 @@
 from clussvc import api
 from clussvc.api.support.arguments import assigned
 from clussvc.plugin.commands import templates
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.mariadb import requests
 from tests.operations.scenarios.mariadb import _MariaDB, adoption
 
@@ -65,8 +66,10 @@ class MariaDBRestoreIntoCopy(MariaDBRestore):
     restored = "COPY"
 
     def start(self):
-        changes = templates.find_template("mariadb-ha").resources_for(
-            "COPY", {"address": "192.0.2.60/24", "port": "3307"}
+        changes = (
+            templates.Templates(PACKAGES)
+            .find("mariadb-ha")
+            .resources_for("COPY", {"address": "192.0.2.60/24", "port": "3307"})
         )
         return requests.restore("DB", latest=True, into="COPY", creation=[api.group.create("COPY"), *changes])
 

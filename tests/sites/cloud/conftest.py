@@ -34,7 +34,7 @@ ip address add {OWN_ADDRESS}/24 dev eth0
 READY = """
 import json, sys
 from clussvc.plugin.sdk.catalogue import TypeCatalogue
-print(json.dumps(TypeCatalogue().find(sys.argv[1]).ready(json.loads(sys.argv[2]))))
+print(json.dumps(installed_types().find(sys.argv[1]).ready(json.loads(sys.argv[2]))))
 """
 
 

@@ -12,8 +12,8 @@ from clussvc.monitor.checkpoints import CheckpointManager
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
 from clussvc.monitor.failsafe.fence_record import last_self_fence
 from clussvc.monitor.failsafe.undo_log import UndoLog
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.base import Copies
+from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.mariadb.backup.files import read_stream
 from clussvc.resources.types.mariadb.backup.options import Options
 from clussvc.resources.types.mariadb.backup.repository import Repository
@@ -74,7 +74,7 @@ def test_after_a_power_loss_no_monitor_is_dirty_and_its_records_can_be_undone(de
     assert not dirty_monitors(tmp_path)
     assert [record] == list(UndoLog(tmp_path / "default").all())
     assert ("IP Address", "192.0.2.50") == (record.type, record.made["address"])
-    TypeCatalogue().clean(record.type, record.made)
+    installed_types().clean(record.type, record.made)
 
 
 @stored("self_fence", rebooted=True)

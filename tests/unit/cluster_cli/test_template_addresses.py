@@ -4,10 +4,11 @@ import pytest
 
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import CommandFailed
+from clussvc.resources.manifests import PACKAGES
 
 
 def changes_of(template, **values):
-    changes = templates.find_template(template).resources_for("G", values)
+    changes = templates.Templates(PACKAGES).find(template).resources_for("G", values)
     created = {
         each.argument("name"): {one.name: one.text for one in each.argument("private")}
         for each in changes
@@ -18,7 +19,9 @@ def changes_of(template, **values):
 
 @pytest.mark.parametrize(("template", "count"), [("file-server", 1), ("virtual-server", 0)])
 def test_connections_are_reset_where_the_template_wants_it(template, count):
-    changes = templates.find_template(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"})
+    changes = (
+        templates.Templates(PACKAGES).find(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"})
+    )
 
     assert count == str(changes).count("ResetConnections")
 

@@ -7,6 +7,7 @@ import pytest
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import CommandFailed
 from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.manifests import PACKAGES
 
 GOOD = """
 description = "A program at an address."
@@ -35,17 +36,17 @@ def added(tmp_path, monkeypatch):
     return tmp_path
 
 
-@pytest.mark.parametrize("name", [each.name for each in templates.all_templates()])
+@pytest.mark.parametrize("name", [each.name for each in templates.Templates(PACKAGES).all()])
 def test_shipped_templates_use_existing_types_and_properties(name):
     types = {each.name: each for each in built_in_declarations()}
-    for part in templates.find_template(name).resources:
+    for part in templates.Templates(PACKAGES).find(name).resources:
         assert all(types[part.type].property_named(each) for each in part.private), part
         assert {known.name for known in types[part.type].private if known.required} <= part.private.keys()
 
 
 def made(values):
     """Return the names of the created resources, and their dependencies."""
-    changes = templates.find_template("mine").resources_for("G", values)
+    changes = templates.Templates(PACKAGES).find("mine").resources_for("G", values)
     return [args[0] for object_, method, args, _ in changes if method == "create"], [
         tuple(args) for object_, method, args, _ in changes if method == "add_dependency"
     ]
@@ -61,7 +62,7 @@ def test_conditional_resources_are_created_only_if_their_value_is_set(added):
 def test_alternatives_in_braces_are_replaced_only_if_all_are_values(added, written, meant):
     (added / "Mine.toml").write_text(GOOD.replace("{note}", written))
 
-    changes = templates.find_template("mine").resources_for("G", {"address": "192.0.2.5/24", "note": "n"})
+    changes = templates.Templates(PACKAGES).find("mine").resources_for("G", {"address": "192.0.2.5/24", "note": "n"})
 
     assert f"'/run/{meant}'" in repr(changes)
 
@@ -82,14 +83,14 @@ def test_an_invalid_template_is_reported_with_its_file_name(added, content, word
     (added / "mine.toml").write_text(content)
 
     with pytest.raises(CommandFailed, match=r"mine\.toml") as refused:
-        templates.find_template("Mine")
+        templates.Templates(PACKAGES).find("Mine")
     assert words in str(refused.value)
 
 
 def test_an_added_template_overrides_a_shipped_one(added):
     (added / "postgresql.toml").write_text(GOOD)
 
-    assert "A program at an address." == templates.find_template("PostgreSQL").description
+    assert "A program at an address." == templates.Templates(PACKAGES).find("PostgreSQL").description
 
 
 @pytest.mark.parametrize(
@@ -105,5 +106,5 @@ def test_a_template_that_runs_a_program_needs_its_user(name, given):
     values = {"address": "192.0.2.5/32", **given}
 
     with pytest.raises(CommandFailed, match="user="):
-        templates.find_template(name).resources_for("G", values)
-    assert "nobody" in repr(templates.find_template(name).resources_for("G", {**values, "user": "nobody"}))
+        templates.Templates(PACKAGES).find(name).resources_for("G", values)
+    assert "nobody" in repr(templates.Templates(PACKAGES).find(name).resources_for("G", {**values, "user": "nobody"}))

@@ -13,7 +13,6 @@ import enum
 import importlib
 import inspect
 import json
-import pkgutil
 import re
 import sys
 from collections import defaultdict
@@ -30,6 +29,8 @@ from clussvc.api.support.roles import Role, find_role
 from clussvc.model.levels import FORMAT_OF_LEVEL
 from clussvc.model.operations import find_operation
 from clussvc.model.records import Author
+from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from clussvc.state.updates import Batch, CancelOperation, Proposal
 from clussvc.system import codec
 from cluster_cli.http_api import openapi
@@ -85,14 +86,14 @@ MADE_BY_THE_SERVICE = """Change Cluster ClusterView Copies Harness Job NodeView 
 def plugin_facts(is_public=lambda owner, member: True):
     """Return the exports of ``clussvc.plugin``, their members, and the arguments of everything callable."""
     subjects = {}
-    for module_info in pkgutil.iter_modules(clussvc.plugin.__path__):
-        module = importlib.import_module(f"clussvc.plugin.{module_info.name}")
+    for word in clussvc.plugin.PUBLIC_MODULES:
+        module = importlib.import_module(f"clussvc.plugin.{word}")
         subjects[module.__name__] = set(module.__all__)
         for name in module.__all__:
             exported = getattr(module, name)
             if exported is not api:
-                subjects |= _export_facts(f"{module_info.name}.{name}", exported, is_public)
-    for declared in api.declarations():
+                subjects |= _export_facts(f"{word}.{name}", exported, is_public)
+    for declared in PACKAGES.declarations():
         subjects[f"api {declared.name}"] = signature_facts(declared.function)
     for word in api.requests.WORDS.values():
         members = vars(getattr(api, word))
@@ -243,9 +244,9 @@ EMPTY_TEXT = "empty"
 def kind_facts():
     """Return the steps of each kind of operation."""
     subjects = {}
-    for declared in api.declarations():
+    for declared in PACKAGES.declarations():
         if isinstance(declared, StartType):
-            kind = kind_of(declared)
+            kind = kind_of(declared, HANDLERS[declared.object].operations_module)
             undos = {f"undo of {name}" for name, step in kind.steps.items() if step.undo}
             subjects[declared.name] = {*kind.steps, *undos, *(["clean-up"] if kind.clean_up else [])}
     return subjects

@@ -22,11 +22,10 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     stands_for,
 )
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.type_info import ResourceTypeInfo, check_private
 from clussvc.resources import catalogue
-from clussvc.resources.catalogue import BUILT_IN, WITH_START_GUARDS, built_in_declarations
+from clussvc.resources.catalogue import WITH_START_GUARDS, built_in_declarations, installed_types
 from clussvc.state.resources.value_rules import prefix_length
 from clussvc.system import codec
 
@@ -36,13 +35,13 @@ VERSIONS = Path(__file__).with_name("declarations.txt")
 
 def problems(type_name, values):
     """Return all problems found by the declaration and by the type's own check, as one string."""
-    found = TypeCatalogue().find(type_name)
+    found = installed_types().find(type_name)
     return "; ".join(check_private(found.info, values) or found.check(complete_private(found.info, values)))
 
 
 @pytest.mark.parametrize("name", BUILT_IN)
 def test_every_type_is_found_by_its_name(name):
-    found = TypeCatalogue().find(name.upper())
+    found = installed_types().find(name.upper())
 
     assert found.info.name == name
     assert declaration_problem(BUILT_IN[name]) == ""
@@ -205,7 +204,7 @@ def test_prefix_length_refuses_invalid_masks(mask):
 
 
 def test_the_catalogue_knows_what_the_service_needs_without_an_import():
-    versions = {name: version for name, (_, version) in BUILT_IN.items()}
+    versions = {name: version for name, (_, version) in catalogue.BUILT_IN.items()}
     unguarded = ResourceType.guard_starts.__func__
     guarded = [name for name in BUILT_IN if catalogue.built_in_type(name).guard_starts.__func__ is not unguarded]
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from clussvc.admin.handlers.base import Handler, Refused
-from clussvc.admin.handlers.package import ask_job, json_object
-from clussvc.admin.packages.discovery import broken, manifests
+from clussvc.admin.handlers.support.node_questions import ask_job, json_object
+from clussvc.admin.packages.discovery import broken
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.packages.scope import require_own
 from clussvc.api.engine.cluster import Failed
@@ -56,7 +56,8 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
 
 
 def _package_of(handler: Handler, resource: Resource, word: str) -> Manifest:
-    own = (one for one in manifests(fresh=True) if (one.word == word if word else one.has_type(resource.type)))
+    manifests = handler.access.packages().manifests(fresh=True)
+    own = (one for one in manifests if (one.word == word if word else one.has_type(resource.type)))
     manifest = next(own, None)
     if manifest is None and word:
         message = Message(

@@ -11,6 +11,8 @@ from clussvc.model.user_input import units
 from clussvc.model.user_input.text import width
 from clussvc.plugin.commands.output.layout import Paint, cell, shortened
 
+UNLIMITED: Final = 10**9
+
 
 def state_of(one: Data) -> str:
     """Return the observed state of a group or resource, with its marks."""
@@ -68,9 +70,6 @@ def wrapped(text: str, columns: int | None, lines_max: int = UNLIMITED) -> list[
     if lines[lines_max:]:
         lines[lines_max - 1 :] = [f"{lines[lines_max - 1]} {' '.join(each.strip() for each in lines[lines_max:])}"]
     return [shortened(line, columns) for line in lines]
-
-
-UNLIMITED: Final = 10**9
 
 
 def age_of(one: Data, now_ms: int) -> str:

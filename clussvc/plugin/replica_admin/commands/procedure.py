@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import Change, Start, declaration_of
+from clussvc.plugin.commands import operations
 from clussvc.plugin.commands.output.screen import Screen, printable
 from clussvc.plugin.commands.session import Session
-from cluster_cli import commands
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow
@@ -33,7 +33,7 @@ def perform(
     """
     session.busy("Checking...")
     with session.client.call_timeout(CHECK_TIMEOUT_S):
-        planned = commands.operation.plan_of(session, start)
+        planned = operations.plan_of(session, start)
     session.client.notes.clear()  # They describe supposed changes.
     if session.whatif or planned["details"].get("problems") or not planned["steps"]:
         return _report(planned)
@@ -43,8 +43,8 @@ def perform(
     if planned["risks"] and "force" in declaration_of(final).parameters:
         final = Start(*Change(*final).replacing("force", True))  # Its steps check again what was just accepted.
     if not has_limit:
-        return _outcome(commands.operation.complete(session, final, until=until))
-    return commands.operation.run(session, final, _outcome)
+        return _outcome(operations.complete(session, final, until=until))
+    return operations.run(session, final, _outcome)
 
 
 def _report(planned: OperationPreview) -> Screen:

@@ -100,7 +100,6 @@ class RestoreTestScheduler:
         return [operation.description for operation in operations if operation.kind == "Replica.test_restore"]
 
     def _start_if_due(self, service: Replication, now_s: float) -> None:
-        from clussvc.admin.handlers.registry import HANDLERS
         from clussvc.admin.roles import Caller, Role
         from clussvc.plugin.replica_admin import requests
 
@@ -115,7 +114,8 @@ class RestoreTestScheduler:
         if not is_due(service.properties, now_s, seen_s=self._seen_s[key], tried_s=self._tried_s[key]):
             return
         start = requests.test_restore(group)
-        handler = HANDLERS[start.object](self._access, Caller(who=AUTHOR, role=Role.ADMINISTRATOR), HANDLERS)
+        handlers = self._access.handlers()
+        handler = handlers[start.object](self._access, Caller(who=AUTHOR, role=Role.ADMINISTRATOR), handlers)
         answer = getattr(handler, start.method)(os.urandom(12).hex(), *start.args)
         if "report" not in answer:
             self._tried_s[key] = now_s
@@ -126,7 +126,6 @@ class RestoreTestScheduler:
         started_s = Record.of(service.properties).unfinished.get(node)
         if started_s is None or started_s == self._removed.get(service.replica.id) or now_s < self._removal_retry_s:
             return
-        from clussvc.admin.handlers.registry import HANDLERS
         from clussvc.admin.operations.in_service import HandlerConnection
         from clussvc.admin.roles import Caller, Role
         from clussvc.api.engine.cluster import Cluster, Failed
@@ -135,7 +134,8 @@ class RestoreTestScheduler:
 
         if description_of(config.groups[service.primary.group].name) in self._running_tests():
             return
-        cluster = Cluster(HandlerConnection(self._access, Caller(who=AUTHOR, role=Role.ADMINISTRATOR), HANDLERS))
+        caller = Caller(who=AUTHOR, role=Role.ADMINISTRATOR)
+        cluster = Cluster(HandlerConnection(self._access, caller, self._access.handlers()))
         try:
             run_job(cluster, service.replica.name, "replica:remove_scratch", node=node)
         except Failed:

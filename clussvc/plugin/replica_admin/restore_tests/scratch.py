@@ -19,10 +19,10 @@ from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.data.restore_tests import Result
+from clussvc.plugin import masking
 from clussvc.plugin.jobs import Job
 from clussvc.plugin.replication.restore_test import SKIPPED, RestoreTest, RestoreTestable
 from clussvc.plugin.sdk.finished_command import FinishedCommand
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.process import tree
 from clussvc.system.storage.free_space import free_space

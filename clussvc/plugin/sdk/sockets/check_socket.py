@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.system import masking
+from clussvc.plugin import masking
 from clussvc.system.files import short_path
 
 ANSWER_WITHIN_S: Final = 0.5

@@ -29,6 +29,7 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.user_input.program_hooks import PREPARATION_KIND
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK, RELOAD_SIGNAL, SECRET_ENVIRONMENT
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.paths import private_run_directory
 from clussvc.plugin.sdk.server import ServerType, Values, check_single_line, items
 from clussvc.plugin.types.base import Finished, Resource
@@ -46,7 +47,6 @@ from clussvc.resources.types.container import volumes as container_volumes
 from clussvc.resources.types.container.volumes import Volume
 from clussvc.state.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
-from clussvc.system import masking
 from clussvc.system.files import write_atomically
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.process.run_as import LIMITS

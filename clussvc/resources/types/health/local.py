@@ -15,11 +15,11 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.known_settings import command_line_problem
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.service.systemctl import SYSTEMD_DIRECTORY, Systemctl, unit_name
-from clussvc.system import masking
 from clussvc.system.net import rtnetlink
 from clussvc.system.process.procfs import other_processes
 from clussvc.system.syscalls import pidfd_open

@@ -7,12 +7,13 @@ import secrets
 from typing import TYPE_CHECKING, cast
 
 from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
-from clussvc.admin.handlers.package import DISK_CHECK_TOPIC, PackageHandler, ask_node
+from clussvc.admin.handlers.support.node_questions import DISK_CHECK_TOPIC, ask_node
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.model import reports
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
+from clussvc.plugin.handler import PackageHandler
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.overview import mirrors
 

@@ -1,1 +1,1 @@
-"""Network types: virtual IP addresses, network names (DNS), DHCP and load balancing."""
+"""Network types: virtual IP addresses, network names (DNS), DHCP and BGP."""

@@ -15,7 +15,7 @@ import contextlib
 from pathlib import Path
 from typing import Final
 
-from clussvc.system import masking
+from clussvc.plugin import masking
 
 _COMMANDS: Final = (
     "attrd_updater", "cibadmin", "crm_attribute", "crm_failcount", "crm_master", "crm_mon", "crm_node", "crm_resource",

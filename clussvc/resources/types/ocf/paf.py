@@ -17,8 +17,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import DataPosition
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import Resource
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 
 AGENT: Final = "pgsqlms"

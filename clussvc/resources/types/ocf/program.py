@@ -12,9 +12,9 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.run_command import run_command
 from clussvc.resources.types.ocf.metadata import TIMEOUT_MS, Metadata, parse_metadata
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.host.distribution import package_hint
 

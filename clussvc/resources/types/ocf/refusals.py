@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 from clussvc.model.resources.conditions import Condition
-from clussvc.system import masking
+from clussvc.plugin import masking
 
 _MYSQL: Final = {
     Condition.BUSY: r"ERROR (1040|1203|1226) \(.*",

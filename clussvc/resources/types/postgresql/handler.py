@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.handlers.base import Refused, answers
-from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
+from clussvc.admin.handlers.support.node_questions import ask_job, json_object
 from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.rules.replication import Replication, replications
@@ -15,6 +15,7 @@ from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.plugin.handler import PackageHandler
 from clussvc.plugin.replica_admin.handler import parts_of
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE

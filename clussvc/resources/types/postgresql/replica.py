@@ -35,6 +35,7 @@ from clussvc.plugin.replication.restore_test import Restored, RestoreTest, Resto
 from clussvc.plugin.replication.switchover import is_in_sync
 from clussvc.plugin.sdk.property_bag import PropertyBag
 from clussvc.plugin.sdk.server import listed
+from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types.base import Resource, text_property, values_of
 from clussvc.plugin.types.certificates import ServerCertificate
 from clussvc.plugin.types.config_check import Trial
@@ -94,7 +95,6 @@ from clussvc.resources.types.postgresql.server.worker import Worker
 from clussvc.state.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
 from clussvc.state.hooks.views import Change, NodeView, ResourceView
 from clussvc.state.replication.backup_encryption import HOW_TO_CHOOSE, unchosen_encryption
-from clussvc.state.replication.takeover import Backlog
 from clussvc.state.resources.value_rules import check_absolute
 from clussvc.system.guarded import GuardedPath
 

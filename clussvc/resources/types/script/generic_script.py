@@ -37,6 +37,7 @@ from clussvc.plugin.replication.replica_type import ReplicaType
 from clussvc.plugin.sdk import paths
 from clussvc.plugin.sdk.errors import CallAborted
 from clussvc.plugin.sdk.validation import TRIAL_ID, as_problems
+from clussvc.plugin.takeover import UNREACHABLE, Backlog
 from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING, Properties, Resource, text_property
 from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
@@ -56,7 +57,6 @@ from clussvc.state.hooks.views import NodeView, ResourceView
 from clussvc.state.replication.durability import CommitRule
 from clussvc.state.replication.modes import NODE_PROPERTIES
 from clussvc.state.replication.replica_lag import Observation
-from clussvc.state.replication.takeover import UNREACHABLE, Backlog
 from clussvc.state.resources.value_rules import check_absolute
 from clussvc.system.guarded import GuardedPath
 

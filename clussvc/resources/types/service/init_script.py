@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import CANNOT_ASK, STILL_RUNNING, Finished
 from clussvc.resources.types.service.systemctl import TEXT_MAX, Run
-from clussvc.system import masking
 
 STATUS_TIMEOUT_MS: Final = 10_000
 """Timeout for ``status``."""

@@ -24,9 +24,9 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import CANNOT_ASK, Finished
 from clussvc.resources.types.service.unit_processes import members
-from clussvc.system import masking
 
 SYSTEMD_DIRECTORY: Final = Path("/run/systemd/system")  # unguarded: root's system directory
 """Exists if systemd runs the machine, and may hold unit files until the next boot."""

@@ -6,7 +6,7 @@ import posixpath
 from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.handlers.base import Refused, answers
-from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
+from clussvc.admin.handlers.support.node_questions import ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
@@ -18,6 +18,7 @@ from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
+from clussvc.plugin.handler import PackageHandler
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.values import domains
 from clussvc.state.instances import possible_owners

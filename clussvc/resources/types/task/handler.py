@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from clussvc.admin.handlers.base import BadArgument, Refused, answers, makes
-from clussvc.admin.handlers.package import PackageHandler
 from clussvc.api.requests import encoded
 from clussvc.model.config import Resource
 from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_TYPE, TaskRecord
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32
+from clussvc.plugin.handler import PackageHandler
 from clussvc.resources.types.task import requests
 from clussvc.resources.types.task.overview import describe, tasks
 from clussvc.resources.types.task.requests import TaskRow

@@ -13,12 +13,12 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.programs.task_runs import LAST_RUN, RUN_REQUEST, RUNS, Outcome, TaskRecord, TaskRun
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import Process, Resource
 from clussvc.resources.types.application import program, settings
 from clussvc.resources.types.application.file_writer import write_files
 from clussvc.resources.types.application.settings import Values
 from clussvc.resources.types.task.schedule import due_ms, with_schedule
-from clussvc.system import masking
 
 POLL_INTERVAL_MS: Final = 5_000
 """The wait is split into steps, because the system clock may be set meanwhile."""

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 class DeploymentHandler(Handler):
     """Deployments and their history."""
 
+    operations_module = "clussvc.rollouts.deployment.operations"
+
     @answers(api.deployment.history)
     def history(self, name: str) -> list[RevisionRow]:
         from clussvc.rollouts.deployment.handler.history import history_of

@@ -41,6 +41,7 @@ from clussvc.model.patching.stored_report import read_report
 from clussvc.model.patching.upgrades import is_upgrade_unfinished
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.text import sanitize
+from clussvc.plugin.masking import head, read_tail
 from clussvc.rollouts.patching.node import host, packages
 from clussvc.rollouts.patching.node.earlier_jobs import EarlierJobs, record_command
 from clussvc.rollouts.patching.node.saved_updates import load_updates
@@ -240,7 +241,7 @@ def _launch(path: Path, unit: str) -> str:
     options += [f"--setenv={name}={os.environ[name]}" for name in ("PYTHONPATH",) if name in os.environ]
     options += selinux_options()
     started = host.query("systemd-run", "--quiet", "--collect", "--setenv=HOME=/root", *options, *argv, timeout_s=5)
-    reason = masking.head(started.stderr.strip(), 200)
+    reason = head(started.stderr.strip(), 200)
     return f"The job could not be started yet: {reason}" if started.returncode else ""
 
 
@@ -266,7 +267,7 @@ def _remove_old_runs(directory: Path) -> None:
 def _last_output(log: Path) -> str:
     try:
         with log.open("rb") as file:
-            text = masking.read_tail(file, OUTPUT_BYTES)
+            text = read_tail(file, OUTPUT_BYTES)
     except OSError:
         return ""
     lines = masking.redactor().redact(text).splitlines()

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from clussvc.model.service_log.resource_logs import LogEntry
-from clussvc.system import masking
+from clussvc.plugin import masking
 
 TIMEOUT_S: Final = 10
 ENTRY_BYTES_MAX: Final = 1 << 20

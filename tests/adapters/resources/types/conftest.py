@@ -16,10 +16,10 @@ from clussvc.model.monitor_messages import CloseResource, ProviderSpec, TakeOffl
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.states import ResourceState
 from clussvc.plugin.monitor_link.standalone_monitor import COMMAND, StandaloneMonitor
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import call_check
 from clussvc.plugin.types.config_check import ConfigCheck, run_check
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import installed_types
 from cluster_cli.lab.lab import Holder
 from tests.adapters.resources.conftest import SLOWNESS, DriverWithLog, spec
 from tests.programs import usable
@@ -42,13 +42,13 @@ def needs(**programs):
 
 def refusal(type_name, **values):
     """Return the problems that the type's ``check`` reports for these values."""
-    found = TypeCatalogue().find(type_name)
+    found = installed_types().find(type_name)
     return "; ".join(call_check(found, complete_private(found.info, values)))
 
 
 def rejected(type_name, *, disk=None, online=False, upon=(), **values):
     """Return the problems that the server's own checker reports for these values."""
-    found = TypeCatalogue().find(type_name)
+    found = installed_types().find(type_name)
     below = (ProviderSpec(name="D", type="Physical Disk", private={"MountPoint": str(disk)}),) if disk else ()
     check = ConfigCheck(
         type=type_name,

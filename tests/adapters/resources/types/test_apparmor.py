@@ -14,9 +14,8 @@ import pytest
 from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ProviderSpec
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.type_info import complete_private
-from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations, installed_types
 from clussvc.setup.host_check import missing_rules
 from clussvc.state.apply.resource_types import with_types
 from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, rejected
@@ -56,7 +55,7 @@ def load(*names):
 
 
 def ready(type_name, **values):
-    found = TypeCatalogue().find(type_name)
+    found = installed_types().find(type_name)
     return found.ready(complete_private(found.info, values))
 
 

@@ -10,8 +10,8 @@ import pytest
 
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import call_check, call_ready
+from clussvc.resources.catalogue import installed_types
 from tests.adapters.resources.conftest import Driver, spec
 from tests.ports import free_port
 
@@ -43,7 +43,7 @@ def test_script(driver: Driver, tmp_path: Path) -> None:
 def test_check_and_ready(tmp_path: Path) -> None:
     script = tmp_path / "database.py"
     script.write_text(block("database.py"))
-    kind = TypeCatalogue().find("Generic Script")
+    kind = installed_types().find("Generic Script")
     values = {"ScriptFilepath": str(script), "Port": 1, "AdminPort": 1}
     assert ("Port and AdminPort must differ",) == call_check(kind, values)
     assert () == call_check(kind, {**values, "Port": 2})

@@ -10,6 +10,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.plugin.sdk import catalogue
 from clussvc.plugin.types.base import ResourceType
 from clussvc.plugin.types.type_info import ResourceTypeInfo
+from clussvc.resources.catalogue import installed_types
 
 
 class Incomplete(ResourceType):
@@ -35,7 +36,7 @@ def install(monkeypatch, kind):
 
 def test_online_and_offline_may_be_left_out(monkeypatch):
     install(monkeypatch, Minimal)
-    made = catalogue.TypeCatalogue().create("Minimal", None)
+    made = installed_types().create("Minimal", None)
     made.online()
     made.offline()
     assert made.terminated
@@ -46,4 +47,4 @@ def test_a_missing_health_check_is_named_before_the_type_is_registered(monkeypat
     declared, troubles = catalogue.package_declarations()
     assert () == declared and "does not define is_alive" in troubles["Minimal"]
     with pytest.raises(ClusterError, match="does not define is_alive"):
-        catalogue.TypeCatalogue().find("Minimal")
+        installed_types().find("Minimal")

@@ -18,8 +18,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
-from clussvc.resources.catalogue import BUILT_IN
+from clussvc.resources.catalogue import BUILT_IN, installed_types
 from tests.adapters.resources.conftest import Driver, marked, spec, wait_until
 from tests.adapters.resources.types import stand_in_monitor
 from tests.adapters.resources.types.ocf.test_ocf_agent import agent, driven, metadata  # noqa: F401
@@ -96,7 +95,7 @@ def driver(tmp_path):
 @pytest.mark.parametrize("name", sorted({*BUILT_IN} - NO_SERVER - {*WITH_SERVER}))
 def test_offline_takes_its_limit_from_the_resource(name):
     """This reads the source of the types whose servers a stand-in cannot replace."""
-    offline = TypeCatalogue().find(name).offline
+    offline = installed_types().find(name).offline
 
     assert (OWN_TIMEOUT | DELEGATES).get(name, "stop_left_ms") in inspect.getsource(offline)
 
@@ -114,7 +113,7 @@ def start(driver, directory, name, *, needs_s, timeout_ms, is_starting):
         )
         resource = spec(name, "Generic Script", ScriptFilepath=str(script))
     else:
-        defaults = complete_private(TypeCatalogue().find(name).info, {})
+        defaults = complete_private(installed_types().find(name).info, {})
         resource = spec(name, name, **{**defaults, "CommandLine": " ".join(argv), "Loaded": loaded})
     driver.renew_lease()
     driver.send(OpenResource(spec=replace(resource, pending_timeout_ms=100_000)))

@@ -7,9 +7,10 @@ import itertools
 import pytest
 
 from clussvc.plugin.commands.output import screen
-from clussvc.plugin.commands.session import CommandFailed, Session, WaitState, wait_limit
+from clussvc.plugin.commands.session import CommandFailed, WaitState, wait_limit
 from cluster_cli.main import exit_code
 from cluster_cli.output import render, tables
+from cluster_cli.session import ProgramSession
 
 
 @pytest.mark.parametrize(
@@ -22,7 +23,7 @@ from cluster_cli.output import render, tables
 )
 def test_column_widths_are_fixed(kind: str, dashes: str) -> None:
     """Scripts parse the cluster.exe tables by column."""
-    assert dashes == tables.of(Session(), kind, []).splitlines()[1]
+    assert dashes == tables.of(ProgramSession(), kind, []).splitlines()[1]
 
 
 def test_numbers_are_right_aligned_and_long_names_are_not_cut() -> None:
@@ -30,7 +31,7 @@ def test_numbers_are_right_aligned_and_long_names_are_not_cut() -> None:
         {"name": "NODE-A", "id": 1, "state": "Up"},
         {"name": "A-NAME-OF-MANY-LETTERS", "id": 12, "state": "Joining"},
     ]
-    lines = tables.of(Session(), "node", rows).splitlines()
+    lines = tables.of(ProgramSession(), "node", rows).splitlines()
 
     assert "Node           Node ID Status" == lines[0]
     assert "NODE-A               1 Up" == lines[2]
@@ -104,12 +105,12 @@ def test_a_transient_failure_does_not_end_a_wait() -> None:
     """A resource that fails and is restarted has not failed from the point of view of /wait."""
     seen = iter([WaitState.PENDING, WaitState.FAILED, WaitState.PENDING, WaitState.DONE])
 
-    assert WaitState.DONE is Session().wait(lambda: next(seen), 60.0)
+    assert WaitState.DONE is ProgramSession().wait(lambda: next(seen), 60.0)
 
 
 def test_a_timed_out_wait_returns_the_last_state() -> None:
-    assert WaitState.PENDING is Session().wait(lambda: WaitState.PENDING, 0.0)
-    assert WaitState.FAILED is Session().wait(lambda: WaitState.FAILED, 0.0)
+    assert WaitState.PENDING is ProgramSession().wait(lambda: WaitState.PENDING, 0.0)
+    assert WaitState.FAILED is ProgramSession().wait(lambda: WaitState.FAILED, 0.0)
 
 
 def test_a_persistent_failure_ends_an_unlimited_wait() -> None:
@@ -120,5 +121,5 @@ def test_a_persistent_failure_ends_an_unlimited_wait() -> None:
         next(looks)
         return WaitState.FAILED
 
-    assert WaitState.FAILED is Session().wait(look, None)
+    assert WaitState.FAILED is ProgramSession().wait(look, None)
     assert next(looks) > 2

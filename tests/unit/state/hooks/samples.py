@@ -1,15 +1,14 @@
 """Test helpers that call the hooks of built-in types."""
 
 from clussvc.diagnostics.validate.resource_findings import verdict_findings
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.hook_runner import run_hook
-from clussvc.resources.catalogue import built_in_declarations
+from clussvc.resources.catalogue import built_in_declarations, installed_types
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.hooks.calls import HookCall
 
 
 def call_hook(config, call):
-    answers = run_hook(TypeCatalogue().find(call.type), with_types(config, built_in_declarations()), call)
+    answers = run_hook(installed_types().find(call.type), with_types(config, built_in_declarations()), call)
     assert not any(answer.error for answer in answers), answers
     return answers
 

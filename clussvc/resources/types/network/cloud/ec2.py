@@ -9,9 +9,9 @@ from __future__ import annotations
 import functools
 from typing import Any, Final
 
+from clussvc.plugin import masking
 from clussvc.resources.types.network.cloud.provider import Fault, ProviderError
 from clussvc.resources.types.network.cloud.settings import CloudSettings
-from clussvc.system import masking
 
 CONNECT_TIMEOUT_S: Final = 3.0
 MESSAGE_LENGTH_MAX: Final = 150

@@ -12,6 +12,7 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import COPIED_BYTES_MAX, ArchiveMark, ArchiveSpool
@@ -21,7 +22,6 @@ from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, TRUE
 from clussvc.resources.types.postgresql.server.origin import origin_of
 from clussvc.resources.types.postgresql.server.timelines import history_name, newest_timeline, parse_history
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 
 MARK: Final = "archived"

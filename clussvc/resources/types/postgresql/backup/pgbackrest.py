@@ -10,12 +10,12 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.server import listed
 from clussvc.resources.types.postgresql.config.sessions import session_options
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 
 CONFIG: Final = "pgbackrest.conf"

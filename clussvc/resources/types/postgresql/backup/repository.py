@@ -14,13 +14,13 @@ from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Catalog, History
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.logs.program_output import parsing
 from clussvc.resources.types.postgresql.server.user_access import chunks_of, temporary_directory
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.guarded.path import READ_BYTES_MAX
 from clussvc.system.process.run_as import owner_ids

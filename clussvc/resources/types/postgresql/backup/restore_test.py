@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.plugin import jobs
+from clussvc.plugin import jobs, masking
 from clussvc.plugin.replication.restore_test import SKIPPED, Restored, RestoreTest
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -29,7 +29,6 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, segment_start
-from clussvc.system import masking
 
 SOCKET_DIRECTORY_BYTES_MAX: Final = 92
 

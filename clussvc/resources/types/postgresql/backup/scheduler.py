@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.plugin import masking
 from clussvc.plugin.replica_admin.backup_schedule import LastBackups, due_times, schedule_problems
 from clussvc.plugin.sdk.finished_command import FinishedCommand
 from clussvc.plugin.types.base import Finished, update_warning
@@ -23,7 +24,6 @@ from clussvc.resources.types.postgresql.server.conf_files import read_settings
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL
 from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
-from clussvc.system import masking
 
 REFRESH_S: Final = 300.0
 """How often the repository is read, to notice backups that were added or removed outside the cluster."""

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin import masking
 from clussvc.resources.types.postgresql.config.sessions import session_options
 from clussvc.resources.types.postgresql.config.settings import FILE
 from clussvc.resources.types.postgresql.jobs.job import Job
@@ -23,7 +24,6 @@ from clussvc.resources.types.postgresql.server import data_directory, data_sets,
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout
-from clussvc.system import masking
 from clussvc.system.files import replace_file, sync_directory
 from clussvc.system.guarded import GuardedPath
 

@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.plugin.takeover import UNREACHABLE, Backlog
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE
-from clussvc.state.replication.takeover import UNREACHABLE, Backlog
 
 REPLAY_STATE: Final = """
 select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), pid, wait_event

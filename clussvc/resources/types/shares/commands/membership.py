@@ -6,13 +6,12 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from clussvc.api.requests import Change, Start
-from clussvc.plugin.commands import outcomes, secret_values
+from clussvc.plugin.commands import operations, outcomes, secret_values
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations.jobs import Server
-from cluster_cli import commands
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview
@@ -26,7 +25,7 @@ def join(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
     options |= {key: bool(given[key]) for key in ("reuse_account", "remap_ids", "no_dns")}
     options["unit"] = given["ou"] or ""
     options["controllers"] = [host for text in given["controller"] or () for host in split_list(text)]
-    planned = commands.operation.plan_of(session, requests.join(name, user, "", **options))
+    planned = operations.plan_of(session, requests.join(name, user, "", **options))
     for warning in planned["warnings"]:
         session.print_warning(f"Warning: {warning}")
     if session.whatif:
@@ -40,7 +39,7 @@ def join(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
 def leave(session: Session, server: Server, given: Mapping[str, Any]) -> Screen:
     """Leave the domain."""
     name, user, keep_account = server["name"], given["user"] or "", bool(given["keep_account"])
-    planned = commands.operation.plan_of(session, requests.leave(name, user, "", keep_account))
+    planned = operations.plan_of(session, requests.leave(name, user, "", keep_account))
     if not planned["steps"]:
         return outcomes.done(f"'{name}' is not in a domain.")
     if session.whatif:
@@ -61,7 +60,7 @@ def _password(given: Mapping[str, Any]) -> str:
 
 
 def _complete(session: Session, start: Start) -> Mapping[str, Any]:
-    result = commands.operation.complete(session, start)["result"]
+    result = operations.complete(session, start)["result"]
     for note in result["notes"]:
         session.note(note)
     return result

@@ -13,16 +13,16 @@ import pytest
 from clussvc.model.monitor_messages import CloseResource, OpenResource, ResourceLogged, TakeOffline, TerminateResource
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import call_check, call_ready
 from clussvc.plugin.types.config_check import ConfigCheck, run_check
+from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.ocf import crm_shims, program
 from clussvc.resources.types.ocf.ocf_agent import OcfAgent
 from tests.adapters.resources.conftest import WAIT_S, Driver, alive, read_pid, spec, wait_until
 from tests.adapters.resources.types.network.test_ip_address import VIP, cabled
 
 AGENTS = Path("/usr/lib/ocf/resource.d/heartbeat")
-TYPE = TypeCatalogue().find("OCF Agent")
+TYPE = installed_types().find("OCF Agent")
 ACTIONS = ("start", "stop", "monitor", "validate-all", "meta-data")
 
 needs_agents = pytest.mark.skipif(not AGENTS.is_dir(), reason="needs the package resource-agents")

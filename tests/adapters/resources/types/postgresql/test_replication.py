@@ -29,8 +29,8 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.postgresql.replication.sync import priorities_in, standby_names
 from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -44,7 +44,7 @@ from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa
 
 pytestmark = needs_postgresql
 
-COPY, LEADER = (TypeCatalogue().find(name) for name in ("PostgreSQL Copy", "PostgreSQL Leader"))
+COPY, LEADER = (installed_types().find(name) for name in ("PostgreSQL Copy", "PostgreSQL Leader"))
 
 
 @pytest.fixture

@@ -28,10 +28,10 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.states import ResourceState
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
 from clussvc.plugin.sdk.validation import call_check, call_ready
 from clussvc.plugin.types.config_check import ConfigCheck, run_check
 from clussvc.plugin.types.type_info import complete_private
+from clussvc.resources.catalogue import installed_types
 from clussvc.resources.types.postgresql.server.data_directory import space_shortage
 from clussvc.resources.types.postgresql.server.logs.server_log import FILE_BYTES_MAX
 from clussvc.system.guarded import GuardedPath
@@ -152,7 +152,7 @@ def test_a_script_can_run_a_database(driver: Driver, tmp_path: Path, folder: Pat
         pending_timeout_ms=60_000,
         **values,
     )
-    script = TypeCatalogue().find("Generic Script")
+    script = installed_types().find("Generic Script")
     assert () == call_ready(script, database.private).problems
 
     report = driver.online(replace(database, providers=(ADDRESS,)))
@@ -173,7 +173,7 @@ def test_a_script_can_run_a_database(driver: Driver, tmp_path: Path, folder: Pat
     assert not (folder / "data" / "postmaster.pid").exists(), "it was not ended in order"
 
 
-TYPE = TypeCatalogue().find("PostgreSQL")
+TYPE = installed_types().find("PostgreSQL")
 
 
 def database(folder: Path, **changes: object) -> ResourceSpec:

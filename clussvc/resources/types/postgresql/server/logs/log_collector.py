@@ -9,8 +9,8 @@ import re
 import time
 from typing import Final
 
+from clussvc.plugin import masking
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath
 
 FLUSH_TIMEOUT_S: Final = 0.5

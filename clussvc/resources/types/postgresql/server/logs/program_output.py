@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterator
 
 from clussvc.model.errors import ClusterError
-from clussvc.system import masking
+from clussvc.plugin import masking
 
 
 @contextlib.contextmanager

@@ -15,10 +15,10 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
+from clussvc.plugin import masking
 from clussvc.plugin.types.base import Process, Resource, text_property
 from clussvc.plugin.types.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.server.logs import log_collector
-from clussvc.system import masking
 from clussvc.system.guarded import GuardedPath, UnsafePathError
 
 LOG_FILE: Final = PropertyInfo(

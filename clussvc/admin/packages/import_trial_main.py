@@ -8,8 +8,6 @@ from clussvc.system.process.priority import reset_priority
 
 if __name__ == "__main__":
     reset_priority()
-    module = importlib.import_module(sys.argv[1])
-    if sys.argv[2:]:
-        module.check(*sys.argv[2:])
+    importlib.import_module(sys.argv[1])
     print(sys.argv[1], end="", flush=True)
     os._exit(0)  # The module may have started threads.

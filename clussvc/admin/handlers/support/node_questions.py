@@ -1,10 +1,9 @@
-"""The base class for the API objects of packages, and the requests for jobs that they share with ``Resource``."""
+"""Questions to other nodes and their jobs, which ``Resource`` and the API objects of packages share."""
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
@@ -14,34 +13,12 @@ from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 
 if TYPE_CHECKING:
-    from clussvc.api.engine.cluster import Cluster
+    pass
 
 T = TypeVar("T")
 
 JOB_TOPIC: Final = "job"
 DISK_CHECK_TOPIC: Final = "mirror disk"
-
-
-class PackageHandler(Handler):
-    """Answers the requests that a package declares."""
-
-    @property
-    def cluster(self) -> Cluster:
-        """Sends queries with the caller's role, and runs jobs. A ``Failed`` that is not caught becomes the refusal."""
-        from clussvc.admin.operations.in_service import HandlerConnection
-        from clussvc.api.engine.cluster import Cluster
-
-        return Cluster(HandlerConnection(self.access, self.caller, self.kinds, runs_jobs=True))
-
-    def invoke(self, method: Callable[[], T]) -> T:
-        """Run a method of the package under its guard."""
-        from clussvc.admin.packages import guard
-        from clussvc.api.engine.cluster import Failed
-
-        try:
-            return guard.call(self.manifest, method)
-        except Failed as failed:
-            raise Refused(failed.report) from None
 
 
 def ask_node(handler: Handler, node: str, question: Plain) -> Plain:
