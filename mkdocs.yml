@@ -221,3 +221,4 @@ nav:
       - decisions/resource-types.md
       - decisions/aborts.md
       - decisions/guarded-paths.md
+      - decisions/floors.md

@@ -26,7 +26,7 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "Generic Service": (".service.generic_service:GenericService", 2),
     "Health Check": (".health.health_check:HealthCheck", 3),
     "IP Address": (".network.ip_address:IPAddress", 2),
-    "IPv6 Address": ("network.ipv6_address:IPv6Address", 2),
+    "IPv6 Address": (".network.ipv6_address:IPv6Address", 2),
     "Kernel NFS Share": (".shares.kernel_nfs_share:KernelNFSShare", 4),
     "Leadership": ("clussvc.plugin.replication.leadership:Leadership", 4),
     "MariaDB Primary": (".mariadb.primary:MariaDBPrimary", 2),

@@ -18,7 +18,7 @@ from clussvc.plugin import masking
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.sdk.property_bag import plain_text
 from clussvc.plugin.sdk.signatures import VALUES, has_parameters
-from clussvc.plugin.types.base import ResourceType, declares_suspension, suspension_obstacle_of
+from clussvc.plugin.types.base import ResourceType, declares_suspension, is_built_in, suspension_obstacle_of
 
 TRIAL_ID: Final = ResourceId("trial")
 """The id of the resource in a test of its type."""
@@ -44,8 +44,7 @@ def call_check(of_type: type[ResourceType], values: Values, limit_ms: int = VALI
     """Call the type's ``check`` with these complete values, and return the problems."""
     if not has_parameters(of_type.check, VALUES):
         return ()  # A method named ``check`` with other parameters is not this entry point.
-    is_built_in = of_type.__module__.startswith("clussvc.")
-    blame = "" if is_built_in else f"the check of the type {of_type.info.name} raised "
+    blame = "" if is_built_in(of_type) else f"the check of the type {of_type.info.name} raised "
     return _call_with_timeout("check", lambda: of_type.check(values), limit_ms, blame)
 
 

@@ -530,8 +530,8 @@ ADOPTS: Final = "AdoptRunning"
 
 
 def is_built_in(kind: type) -> bool:
-    """Return whether the class is part of this package."""
-    return kind.__module__.startswith(f"{__package__}.")
+    """Return whether the class is part of this release."""
+    return kind.__module__.startswith("clussvc.")
 
 
 def declares_suspension(kind: type[ResourceType]) -> bool:

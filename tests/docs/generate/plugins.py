@@ -119,9 +119,10 @@ def _declaration_fields() -> str:
 
 
 def _defining_module(package: ModuleType, name: str) -> ModuleType:
-    """Return the module from which a constant is imported."""
+    """Return the module from which a constant is imported, or else the one that exports it."""
     imports = (node for node in statements(package) if isinstance(node, ast.ImportFrom))
-    return importlib.import_module(next(node.module for node in imports if name in {each.name for each in node.names}))
+    homes = (node.module for node in imports if name in {alias.name for alias in node.names})
+    return importlib.import_module(next(homes, package.__name__))
 
 
 def _class_section(name: str, exported: type | ModuleType) -> str:
