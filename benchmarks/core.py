@@ -27,7 +27,7 @@ from clussvc.core.events import (
     coalesce_reports,
 )
 from clussvc.core.node import NodeCore
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
@@ -37,6 +37,7 @@ from clussvc.model.monitor_messages import (
     ResourceReported,
     TerminateEverything,
 )
+from clussvc.model.objects.resources import Resource
 from clussvc.model.settings import LAN
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_declarations

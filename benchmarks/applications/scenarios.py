@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from benchmarks.applications.figures import HOSTS, application_times, request_figures
 from benchmarks.applications.setting import Setting, write_release
-from clussvc.model.config import Group
+from clussvc.model.objects.groups import Group
 from cluster_cli.lab.lab import eventually
 
 MIN_HEALTHY_S: Final = next(field.default for field in dataclasses.fields(Group) if field.name == "min_healthy_s")

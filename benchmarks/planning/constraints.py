@@ -13,9 +13,12 @@ from dataclasses import replace
 
 from benchmarks.planning.placement import NODES, NOW_MS, without_node
 from clussvc.groups.planning.planner import plan
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 
 GROUPS, REPEATS = 1_000, 21

@@ -25,8 +25,9 @@ from typing import Final
 from benchmarks.startup import CLUSTER, time_once
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.consensus.database.store import SqliteConfigStore
-from clussvc.model.config import Group, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.states import ResourceState
 from clussvc.state.object_values import PRIVATE

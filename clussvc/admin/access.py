@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from clussvc.model.config import Node
+from clussvc.model.objects.nodes import Node
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.figures import ClusterFigures, Sample
@@ -15,9 +15,10 @@ from clussvc.state.hooks.calls import Answer, HookCall
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions
     from clussvc.admin.packages.discovery import Packages
-    from clussvc.model.config import Config, FenceDevice
+    from clussvc.model.config import Config
     from clussvc.model.ids import NodeId, RequestId, ResourceId
     from clussvc.model.monitor_messages import PropertyValue
+    from clussvc.model.objects.fence_devices import FenceDevice
     from clussvc.model.ports.fence_agents import AgentMetadata
     from clussvc.model.quorum import Quorum
     from clussvc.model.reports import Report

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 

@@ -8,9 +8,10 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
 from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
 from clussvc.diagnostics.validate.claims import claim_conflicts, conflict_remedy, describe_conflict, describe_unchecked
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind, Declared, parse_claim
 from clussvc.model.resources.resource_type import TypeDeclaration, complete_private, missing_values

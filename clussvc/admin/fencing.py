@@ -8,10 +8,12 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.win32 import Win32

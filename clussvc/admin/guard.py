@@ -16,8 +16,9 @@ from clussvc.admin.impact import consequences
 from clussvc.groups.impact.indirect_stops import may_stop_groups
 from clussvc.groups.impact.values import Impact, with_risks
 from clussvc.groups.reporting.what_if import WhatIf
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.security.secrets import SECRET_PROPERTIES

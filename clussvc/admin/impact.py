@@ -29,8 +29,9 @@ from clussvc.groups.reporting.what_if import (
     project,
     readiness_warnings,
 )
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.traits import Capability
 from clussvc.model.sentences.details import is_step_of
 from clussvc.quorum.membership.links.description import find_cuts

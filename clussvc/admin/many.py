@@ -22,10 +22,11 @@ from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.api.requests import Change, Plain
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.messages import Flag, Message, without_outcome
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc.admin.access import ClusterAccess
 from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.resources.config_check import ConfigCheck, Remark
 from clussvc.model.security.redaction import Redactor, secrets_quoted_in, texts_of_property
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, is_secret_parameter

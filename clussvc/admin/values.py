@@ -15,8 +15,13 @@ from clussvc.admin import named_items
 from clussvc.admin.list_values import HEADER_LIST, items_of, resolve_document_format
 from clussvc.api.support.arguments import Assigned
 from clussvc.model import reports
-from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import PropertyDef, as_number, find_property, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration

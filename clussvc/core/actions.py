@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from clussvc.groups.resources.monitor_session import CommandMonitor as CommandMonitor
 from clussvc.groups.resources.monitor_session import StartMonitor as StartMonitor
 from clussvc.groups.resources.monitor_session import StopMonitor as StopMonitor
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
 from clussvc.model.settings import Timing

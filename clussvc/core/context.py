@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from clussvc.core.actions import Action, LogRecord
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing

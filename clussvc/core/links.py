@@ -11,8 +11,9 @@ from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.groups.planning.indispensable import holds_movable_group, is_indispensable
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LinkFault
 from clussvc.quorum.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote

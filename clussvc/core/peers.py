@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from clussvc.core.actions import PeerAddress, PingNetworks, SendQuorumChange, SetPeers
 from clussvc.core.context import NodeContext
 from clussvc.core.events import InterfacesChanged, PeerMoved
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, Severity
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.membership.interface_reports import InterfaceReporter

@@ -18,8 +18,9 @@ from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
 from clussvc.groups.owner.handover import awaits_remote_stop, groups_to_stop, shutdown_reason
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.sentences.details import HANDED_OVER
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.departure import (

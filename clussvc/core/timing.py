@@ -12,8 +12,9 @@ from clussvc.core.actions import UseTiming
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.groups.owner.exposure import UnsuspendableGroups, is_standby, slow_group_without_wait
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.membership.adaptive.delays import Delay

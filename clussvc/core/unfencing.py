@@ -11,7 +11,8 @@ from clussvc.core.actions import UnfenceSelf
 from clussvc.core.context import NodeContext
 from clussvc.core.events import UnfenceFinished
 from clussvc.core.resources import LocalResources
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.quorum.membership.fencing import REASON_LENGTH_MAX, RETRY_MS
 from clussvc.state.updates import ReportUnfencing
 

@@ -9,7 +9,10 @@ from clussvc.diagnostics.observed import is_current, node_state, observed, unrea
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.diagnostics.rules.sources import find_problems
 from clussvc.diagnostics.snapshot import NO_HISTORY, NO_PROBES, History, Probes, Snapshot
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures

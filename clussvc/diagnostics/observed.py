@@ -25,8 +25,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.groups.autonomy.observation import with_held_instances
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.sentences.details import is_clean_stop, is_crash_loop
 from clussvc.model.states import NodePhase, NodeState, ResourceState

@@ -10,9 +10,10 @@ from typing import Final
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import NodesDie, Projection, project, quorum_outlook
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import bare_reason
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
 from clussvc.quorum.recovery import fencing

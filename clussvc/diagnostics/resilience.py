@@ -15,9 +15,12 @@ from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
-from clussvc.model.config import Config, Group, Network, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import bare_reason
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.model.sites import nodes_in_site, site_names

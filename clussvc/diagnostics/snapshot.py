@@ -7,9 +7,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from clussvc.groups.probing import Conflict
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.claims import Declared
 from clussvc.model.view import LiveView

@@ -9,8 +9,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from clussvc.groups.probing import ADOPT_RUNNING, ProbeResults, adopts, probed_on
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.state.constraints.dependencies import all_firm_providers, firm_providers, instances_or_self, is_wanted

@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause, StateChangeReason
 from clussvc.state.constraints.availability import Availability, availability, may_be_running, unmet_requirement
 from clussvc.state.constraints.dependencies import firm_providers, instances_or_self

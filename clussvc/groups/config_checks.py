@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import providers_of
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState

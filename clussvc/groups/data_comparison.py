@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.clone_state import member_attribute, primary_attribute
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.switchover import DataReport, ReplicaReport, decode_record

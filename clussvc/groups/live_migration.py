@@ -8,9 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from clussvc.groups.change_reasons import REASON_BY_CAUSE
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import LiveMigration
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import CONSTRAINT_CAUSES, ResourceState, StateChangeReason
 from clussvc.quorum.departure import is_shutting_down
 from clussvc.state.resources.known_types import find_type

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.replicas import MirrorView
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState

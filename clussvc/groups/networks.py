@@ -10,9 +10,12 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 
-from clussvc.model.config import Config, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import InterfaceState
 from clussvc.state.nodes.connectivity import (

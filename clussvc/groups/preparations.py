@@ -10,9 +10,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ProviderSpec
+from clussvc.model.objects.resources import Resource
 from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.program_hooks import HOOKS_LEVEL, IMAGE, PREPARATION_KIND, PREPARE_COMMAND, Values
 from clussvc.state.instances import possible_nodes

@@ -10,8 +10,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from clussvc.groups.providers import providers_of
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState

@@ -33,7 +33,10 @@ from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summa
 from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait_of
 from clussvc.groups.resources.restart_policy import RESTART_BACKOFF_MS
 from clussvc.groups.switchover import stalled_comparison
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import reload_due_key
 from clussvc.model.resources.failures import (
     IGNORED_FAILURE,

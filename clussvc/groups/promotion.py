@@ -13,8 +13,9 @@ from dataclasses import replace
 from functools import partial
 
 from clussvc.groups.switchover import broken_replication, data_obstacle
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.failures import failed_operation
 from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import (

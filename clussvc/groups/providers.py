@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from clussvc.groups.networks import client_address, properties_on_node
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.config_check import ABSENT_PATHS
 from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import ResourceState

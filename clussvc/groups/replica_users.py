@@ -8,9 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState

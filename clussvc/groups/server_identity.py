@@ -6,8 +6,9 @@ from collections.abc import Iterator
 
 from clussvc.groups.replica_users import readers_of
 from clussvc.groups.switchover import last_reports
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.server_tls import ServerIdentity
 from clussvc.model.resources.traits import Capability
 from clussvc.state.instances import primary_resource_of

@@ -10,9 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from clussvc.groups.change_reasons import move_reason, start_reason
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.index import changed_keys
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 
 _FAILURES = (MoveCause.NODE_DOWN, MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)

@@ -16,8 +16,10 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.groups.data_comparison import comparison_of, data_report, needs_comparison
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.clone_state import member_attribute, primary_attribute
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.switchover import (

@@ -14,8 +14,10 @@ from typing import Final
 
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.switchover import last_reports, running_reports
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.switchover import ReplicaView
 from clussvc.model.states import MoveCause, ResourceState

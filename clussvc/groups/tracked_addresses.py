@@ -7,7 +7,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 
 from clussvc.groups.connections.tracker import TrackedAddress
 from clussvc.groups.owner.serving import needed_by_clients
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.connection_resets import resets_connections
 

@@ -10,8 +10,9 @@ from __future__ import annotations
 import msgspec
 
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.settings import WAN
 from clussvc.system import codec
 

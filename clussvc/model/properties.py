@@ -16,20 +16,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from clussvc.model.config import (
-    AUTOMATIC_DELAY,
-    DEFAULT_PRIORITY,
-    FAILOVER_TYPE,
-    PARALLEL_TYPE,
-    Config,
-    FenceDevice,
-    Group,
-    Network,
-    Node,
-    Resource,
-)
+from clussvc.model.config import Config
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import AUTOMATIC_DELAY, DEFAULT_PRIORITY, FAILOVER_TYPE, PARALLEL_TYPE, Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.resources.resource_type import TypeDeclaration

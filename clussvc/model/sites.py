@@ -5,8 +5,10 @@ Site names are case-insensitive. A node without a site belongs to no site, not t
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 
 SITE = "Site"
 """The name of the common node property, and of the private one that earlier releases offered."""

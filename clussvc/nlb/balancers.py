@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.port_rule import PortRule, parse_rule

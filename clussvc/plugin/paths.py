@@ -15,7 +15,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.config import INSTANCE_SIGN
+from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.plugin.sdk.paths import node_run_directory
 from clussvc.plugin.types.base import Resource

@@ -17,10 +17,12 @@ from clussvc.consensus.transport.authority import expiry_of
 from clussvc.consensus.transport.heartbeats import HeartbeatNetwork
 from clussvc.consensus.transport.stream_tcp import StreamTransport
 from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.ports.fence_agents import AgentMetadata
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Author

@@ -32,10 +32,11 @@ from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.events import Committed, ConfigInstalled
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.tags import tagged
 from clussvc.quorum.change_notice import CHUNK_BYTES, GenerationNotice, StateAssembler, StateChunk, split_state

@@ -12,7 +12,8 @@ from clussvc.diagnostics.validate.host.needs import admin_ports, node_needs, nod
 from clussvc.diagnostics.validate.host.network import firewall_findings
 from clussvc.diagnostics.validate.host.report import machine_report
 from clussvc.diagnostics.validate.rows import finding_row
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Level
 from clussvc.monitor.fencing.self_fence import parse_methods
 from clussvc.plugin.sdk import apparmor

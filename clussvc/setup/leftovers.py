@@ -13,9 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.monitor.client.leftovers import release_leftovers
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.records import Record
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.state.result import Accepted, event_records, with_groups

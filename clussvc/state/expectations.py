@@ -6,8 +6,10 @@ import hashlib
 import json
 from typing import Final
 
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import common_values
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import attributes_of

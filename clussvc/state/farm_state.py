@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, unique
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.index import index_of
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
 from clussvc.nlb import host_warnings

@@ -22,9 +22,11 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from clussvc.model.config import INSTANCE_SIGN, Config, Group, Move, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NAME_LENGTH_MAX, GroupId, NodeId, ResourceId
 from clussvc.model.index import index_of
+from clussvc.model.objects.groups import INSTANCE_SIGN, Group, Move
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import inherited_fields
 from clussvc.model.records import Record
 from clussvc.model.reports import Report

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
@@ -19,6 +19,7 @@ from clussvc.model.monitor_messages import (
     ResourceNotice,
     WarningChanged,
 )
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.redaction import without_secrets
 from clussvc.state.object_values import secret_texts

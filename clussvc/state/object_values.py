@@ -9,8 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import common_values
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.node_attributes import configured_attributes

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.state.instances import resource_instances
 from clussvc.state.resources.known_types import type_of

@@ -9,10 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.index import derive_index
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,

@@ -12,8 +12,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import texts_of_property, texts_of_secret
 from clussvc.model.security.secrets import (

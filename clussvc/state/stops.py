@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.resources.stops import KILLS_MAX, DeletedResource, Kill

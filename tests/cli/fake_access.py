@@ -22,11 +22,15 @@ from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.admin.packages import discovery
 from clussvc.groups.planning.planner import plan
 from clussvc.model import reports
-from clussvc.model.config import Config, FenceDevice, Group, Interface, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Interface
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.ports.fence_agents import AgentMetadata
 from clussvc.model.quorum import Quorum, QuorumKind

@@ -33,8 +33,10 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Protocol
 
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.quorum.membership.fencing import FenceOrder

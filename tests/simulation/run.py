@@ -18,8 +18,10 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import pairwise
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timing, auto_timing
 from clussvc.model.states import ResourceState
 from clussvc.state.updates import SetClusterProperties, SetGroupProperties

@@ -22,8 +22,9 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.replay import GroupHistory
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.node import POWER_LOSS, OpenOutage
 from clussvc.model.problems import Health
 from clussvc.model.records import HistoryEntry, Record

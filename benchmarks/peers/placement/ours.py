@@ -13,9 +13,11 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.roles import Caller, Role
 from clussvc.api.requests import Change
 from clussvc.groups.planning.planner import plan
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import Redactor

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.index import changed_keys
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import TypeDeclaration, complete_private

@@ -7,9 +7,10 @@ from typing import Any
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.many import DryRun
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.security.risks import Risk, RiskKind
 from clussvc.model.states import MoveCause, ResourceState

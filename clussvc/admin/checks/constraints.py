@@ -5,9 +5,10 @@ from __future__ import annotations
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.placement import constraint_obstacle
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Listed, Message
+from clussvc.model.objects.groups import Group
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32

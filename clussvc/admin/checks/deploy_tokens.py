@@ -14,7 +14,8 @@ from typing import Any, Final
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.roles import Caller, Role
 from clussvc.api.requests import Declaration
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import Operation
 from clussvc.model.reports import Report
 from clussvc.model.security.deploy_role import DEPLOY_ROLE

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause
 from clussvc.state.updates import Batch, MoveGroup, Update

@@ -12,9 +12,11 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.groups import probing
 from clussvc.groups.adoption import Adoption, plan_adoption
 from clussvc.groups.probing import Conflict
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.reports import Report
 from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe

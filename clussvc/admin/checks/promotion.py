@@ -9,9 +9,11 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.promotion import is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.switchover import forced_position, running_reports
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState

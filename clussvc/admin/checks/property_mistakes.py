@@ -9,8 +9,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from clussvc.admin.checks.sites import site_refusal
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import PROPERTIES, common_changes, kind_of, private_changes
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.resource_type import complete_private

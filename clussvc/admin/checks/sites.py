@@ -6,8 +6,10 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.properties import is_printable, kind_of
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.sites import SITE, nodes_in_site, private_site_of, site_names, site_of

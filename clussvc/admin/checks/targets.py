@@ -10,8 +10,10 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.readiness import unready_nodes
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import MoveCause
 
 

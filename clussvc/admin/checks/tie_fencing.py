@@ -6,7 +6,9 @@ from collections.abc import Iterable
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.sentences.reasons import split_tie
 from clussvc.model.view import LiveView

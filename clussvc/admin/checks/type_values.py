@@ -22,11 +22,12 @@ from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
 from clussvc.groups.probing import ADOPT_RUNNING
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message, joined, without_outcome
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.resource_type import STATE_PREFIX, TypeDeclaration, check_kinds, complete_private

@@ -35,8 +35,12 @@ from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import AMOUNTS, Assigned, from_document
 from clussvc.model.aliases import display_name, resolve_alias
-from clussvc.model.config import Config, FenceDevice, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import configured_attributes

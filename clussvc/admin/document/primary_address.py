@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from clussvc.admin.checks.network.primary_address import promoted_by_group
 from clussvc.admin.document.layout import PARAMETERS, Plain, resource_entries
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.state.resources.addresses import parse_address
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
-from clussvc.model.config import Group
+from clussvc.model.objects.groups import Group
 from clussvc.state.constraints.dependencies import FOLLOWS, KINDS, REFERENCE_PROPERTIES
 
 References = Mapping[str, Sequence[str]]

@@ -72,10 +72,14 @@ from clussvc.groups.autonomy.notes import autonomy_notes
 from clussvc.groups.impact.indirect_stops import indirect_stop_notes
 from clussvc.model import reports
 from clussvc.model.aliases import resolve_alias
-from clussvc.model.config import Config, Group, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration

@@ -17,10 +17,10 @@ from clussvc.admin.values import private_changes
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.model import reports
-from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.properties import common_changes, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import looks_secret

@@ -35,9 +35,9 @@ from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps, restart_steps_of
-from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
+from clussvc.model.objects.groups import Group
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
 from clussvc.model.win32 import Win32

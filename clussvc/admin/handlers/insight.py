@@ -31,9 +31,12 @@ from clussvc.diagnostics.status.report import cluster_report, problem_rows
 from clussvc.diagnostics.validate import report
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.model import reports
-from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Listed, Message
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.retention import Retained
 from clussvc.model.problems import Level, Problem
 from clussvc.model.records import HistoryEntry, Selection

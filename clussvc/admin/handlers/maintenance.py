@@ -17,8 +17,8 @@ from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
 from clussvc.groups.replica_users import replica_groups
-from clussvc.model.config import Group
 from clussvc.model.messages import Flag, Message, Suggestion
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32

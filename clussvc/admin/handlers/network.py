@@ -11,7 +11,7 @@ from clussvc.admin.handlers.support.properties import common_changes_of, common_
 from clussvc.admin.views import networks
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.config import PING_TARGETS, Network
+from clussvc.model.objects.networks import PING_TARGETS, Network
 from clussvc.state import updates
 from clussvc.state.updates import Update
 

@@ -32,10 +32,10 @@ from clussvc.diagnostics.status.nlb_health import (
 from clussvc.diagnostics.status.report import problem_rows
 from clussvc.diagnostics.validate.nlb_findings import diagnose_farm
 from clussvc.model import reports
-from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState

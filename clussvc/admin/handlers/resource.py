@@ -36,8 +36,8 @@ from clussvc.admin.views import dto, instances
 from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.observed import observed
-from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.figures import METRICS_TOPIC, running_on

@@ -31,8 +31,10 @@ from clussvc.diagnostics.rules.link_problems import FAILED, indispensable_nodes,
 from clussvc.diagnostics.status.suspended import suspension_of
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.groups.reporting.status import GroupSummary, group_summary
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.resources.figures import Sample
 from clussvc.model.sites import site_of

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from http import HTTPStatus
 
 from clussvc.diagnostics.observed import observed
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.sentences.details import STOPPING
 from clussvc.model.states import GroupState, NodePhase
 from clussvc.model.view import LiveView

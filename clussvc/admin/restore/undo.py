@@ -15,8 +15,10 @@ from typing import Any, Final
 from clussvc.admin.document.layout import WISH
 from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.messages import Listed, Message
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import find_property
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
 from clussvc.model.reports import Report

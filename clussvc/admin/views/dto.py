@@ -17,10 +17,13 @@ from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
 from clussvc.groups.switchover import last_reports, open_comparison
 from clussvc.model.aliases import aliases_of
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import describe_all_maintenance
 from clussvc.model.properties import PropertyDef
 from clussvc.model.quorum import Quorum, QuorumKind

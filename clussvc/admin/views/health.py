@@ -16,7 +16,8 @@ from clussvc.diagnostics.resilience import ResilienceCache
 from clussvc.diagnostics.rules.replication import reporting_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.view import LiveView
 
 _OUTLOOK = ResilienceCache(time.monotonic)

@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING
 from clussvc.admin.views import dto
 from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER, describe_suspension, suspension_of
 from clussvc.groups.reporting.status import has_instances, parallel_group_summary, resource_summary
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView

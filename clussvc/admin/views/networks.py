@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from clussvc.model.config import Config, Network, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import InterfaceState
 from clussvc.state.nodes.connectivity import (
     failure_reason,

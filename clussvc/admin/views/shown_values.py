@@ -9,8 +9,9 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Shown
 from clussvc.model import reports
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.mask import MASK

@@ -7,8 +7,10 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, Final
 
-from clussvc.model.config import INSTANCE_SIGN, Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import INSTANCE_SIGN, Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.security.mask import MASK
 from clussvc.model.security.quoted_output import without_output
 from clussvc.model.security.redaction import Redactor

@@ -16,8 +16,9 @@ from clussvc.admin.visibility.output import view_without_output
 from clussvc.admin.visibility.scope import Scope, scope_of
 from clussvc.admin.visibility.token_config import config_for_token
 from clussvc.admin.wire import POLL_EVENTS_MAX
-from clussvc.model.config import INSTANCE_SIGN, Config, Group
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.groups import INSTANCE_SIGN, Group
 from clussvc.model.records import EVERYTHING, HistoryEntry, Record, Selection, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.resources.figures import METRICS_TOPIC

@@ -14,8 +14,10 @@ from clussvc.admin.views.stored_output import with_texts
 from clussvc.admin.visibility.output import OUTPUT_FIELDS
 from clussvc.admin.visibility.scope import Scope
 from clussvc.groups.reporting.waits import PartialConfig, Wait, planned_waits
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.operations import WHOLE_CLUSTER, Operation, find_operation
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.security.deploy_role import DEPLOY_ROLE

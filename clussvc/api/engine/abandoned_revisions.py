@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from clussvc.api.engine.leftovers import ABANDONED
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.operations import find_operation
 from clussvc.model.resources.deployments import Revision
 

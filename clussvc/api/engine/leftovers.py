@@ -12,7 +12,8 @@ from typing import Final
 
 from clussvc.api.engine.running_job import JOB
 from clussvc.api.engine.stall import last_progress_ms
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.operations import Failure, Operation, PlannedStep, Progress
 from clussvc.model.patching.runs import KINDS as PATCH_KINDS
 from clussvc.model.resources.deployments import in_effect

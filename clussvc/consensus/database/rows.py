@@ -14,18 +14,13 @@ from typing import Any, Final, get_type_hints
 from sqlalchemy import Table
 
 from clussvc.consensus.database import tables
-from clussvc.model.config import (
-    Checkpoint,
-    Config,
-    FailoverRequest,
-    FenceDevice,
-    Group,
-    JoinToken,
-    Move,
-    Network,
-    Node,
-    Resource,
-)
+from clussvc.model.config import Config
+from clussvc.model.objects.credentials import JoinToken
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import FailoverRequest, Group, Move
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Checkpoint, Resource
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record
 from clussvc.model.reports import Report

@@ -32,7 +32,7 @@ from sqlalchemy import (
     TypeDecorator,
 )
 
-from clussvc.model.config import Interface
+from clussvc.model.objects.networks import Interface
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Severity
 from clussvc.model.states import MoveCause, ResourceState

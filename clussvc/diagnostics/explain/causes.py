@@ -6,7 +6,10 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.model.config import Group, Network, Node, Resource
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
 from clussvc.model.states import ResourceState
 from clussvc.state.constraints.dependencies import all_firm_providers

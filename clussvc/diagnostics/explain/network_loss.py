@@ -8,7 +8,9 @@ from clussvc.diagnostics.resilience import loss_of_network, problems_after
 from clussvc.diagnostics.rules.node_problems import interface_problems
 from clussvc.groups.impact.losses import listed
 from clussvc.groups.reporting.what_if import simulate
-from clussvc.model.config import Config, Network, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import InterfaceState
 from clussvc.state.nodes.connectivity import interface_states, reported_interface
 

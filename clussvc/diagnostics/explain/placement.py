@@ -26,8 +26,10 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.sites import describe_site_policy, site_obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.waits import wait_of
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group, failovers_in_period
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.sentences.reasons import in_past_tense

@@ -23,7 +23,10 @@ from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.groups.planning.sites import site_obstacle
 from clussvc.groups.readiness import unresolved_failures
 from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project
-from clussvc.model.config import Config, Group, Node, Resource, failback_window_open
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group, failback_window_open
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState

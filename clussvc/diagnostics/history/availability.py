@@ -17,8 +17,9 @@ from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.outages import FARM_HEALTH, Outage
 from clussvc.diagnostics.history.replay import REPLAYED
 from clussvc.diagnostics.history.states import is_settled
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.retention import STATE, TRIMMED
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.service_log.lines import format_duration

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.groups.resources.state_machine import STABLE_AFTER_MS
-from clussvc.model.config import INSTANCE_SIGN
+from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.sentences.events import is_exit
 from clussvc.state.object_values import PRIVATE

@@ -14,7 +14,8 @@ from clussvc.diagnostics.history.losses import SLACK_MS
 from clussvc.diagnostics.history.operations import MAINTENANCE_EVENTS
 from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.timeline import group_outages, node_outages
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.incidents import Incident, IncidentKind, NodeIncidents
 from clussvc.model.outages.interruptions import InterruptionKind
 from clussvc.model.outages.node import NODE_OUTAGE

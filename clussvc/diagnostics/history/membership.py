@@ -13,7 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.diagnostics.history.names import Renames
-from clussvc.model.config import INSTANCE_SIGN, Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import INSTANCE_SIGN, Group
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.sentences.events import former_names

@@ -8,7 +8,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.diagnostics.history.outages import Outage
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import HistoryEntry
 from clussvc.model.sentences.events import ends_maintenance, nodes_of_request, transient_attributes_in
 from clussvc.model.service_log.lines import format_duration, format_time

@@ -8,8 +8,10 @@ from typing import Final
 from clussvc.diagnostics.history.causes import standing_cause
 from clussvc.diagnostics.history.operations import related_names
 from clussvc.diagnostics.snapshot import History, SuspectedChange
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.retention import Retained
 from clussvc.model.records import GAP, HistoryEntry, Selection
 from clussvc.model.security.secrets import MASK

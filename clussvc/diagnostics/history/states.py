@@ -7,7 +7,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.groups.networks import client_network_of
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import GAP, RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, ValueChange
 from clussvc.model.sentences.events import former_owner

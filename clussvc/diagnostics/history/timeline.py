@@ -12,7 +12,8 @@ from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.patterns import PROBLEM_CODES
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.retention import TRIMMED
 from clussvc.model.records import HistoryEntry
 

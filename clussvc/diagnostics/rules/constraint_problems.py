@@ -9,8 +9,9 @@ from clussvc.diagnostics.rules.start_advice import start_advice
 from clussvc.diagnostics.rules.subjects import of_group, of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.reporting.waits import wait_of
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import StartWait
 from clussvc.model.suggestions import advice

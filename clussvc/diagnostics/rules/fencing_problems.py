@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from clussvc.diagnostics.observed import unreachable_nodes
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
 from clussvc.quorum.recovery.fencing import patience_ms

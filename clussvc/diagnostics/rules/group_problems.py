@@ -24,8 +24,11 @@ from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.resources import check_policy
 from clussvc.groups.switchover import stalled_comparison
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import Lock, find_holder
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.problems import Health, Level, Problem

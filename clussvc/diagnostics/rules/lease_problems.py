@@ -9,7 +9,7 @@ from clussvc.diagnostics.rules.link_problems import link_obstacle
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.stability import unstable_nodes
-from clussvc.model.config import Node
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.interruptions import (
     DEGRADED_MS,
     Interruption,

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.sentences.reasons import was_excluded
 from clussvc.model.states import NodePhase

@@ -13,7 +13,9 @@ from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.diagnostics.status.patching import patch_advice, paused_advice
 from clussvc.groups.autonomy.observation import describe_running
-from clussvc.model.config import Config, Network, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from clussvc.diagnostics.rules.subjects import of_group, of_resource
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice, command

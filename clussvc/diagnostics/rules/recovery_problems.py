@@ -13,7 +13,8 @@ from clussvc.diagnostics.prediction import (
 )
 from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.suggestions import command

@@ -18,10 +18,13 @@ from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.diagnostics.status.patching import patch_advice
 from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication, running_reports
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.failures import root_cause

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from clussvc.groups.planning.placement import rejection
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.suggestions import advice, command
 
 

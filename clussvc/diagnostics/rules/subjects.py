@@ -5,7 +5,9 @@ from __future__ import annotations
 from functools import partial
 
 from clussvc.diagnostics.snapshot import listed_name
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
 
 _problem = partial(Problem, health=Health.DEGRADED)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.sentences.reasons import split_tie
 from clussvc.model.view import LiveView

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.diagnostics.snapshot import Snapshot, listed_name
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.user_input.phrases import joined

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from clussvc.groups.reporting.status import group_summary
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage, amounts
 from clussvc.state.constraints.dependencies import Kind, Precedence, closure, dependents, providers
 

@@ -6,7 +6,8 @@ import shlex
 from dataclasses import dataclass, replace
 
 from clussvc.groups.reporting.what_if import quorum_outlook
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.state.autonomy.setting import obstacle
 from clussvc.state.farm_state import Farm, HostCondition
 from clussvc.state.result import with_node

@@ -11,7 +11,8 @@ from clussvc.diagnostics.rules.autonomy_problems import held_failures
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.groups.autonomy.observation import with_answering_hosts
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
 from clussvc.model.view import LiveView
 from clussvc.nlb.config.port_rule import PortRule

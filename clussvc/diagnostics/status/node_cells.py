@@ -7,8 +7,9 @@ from enum import Enum, unique
 
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.status import GroupSummary
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import GroupState
 from clussvc.state.checks.eligibility import check_possible_owner
 from clussvc.state.instances import replicas_of

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.status.report import group_row
 from clussvc.groups.reporting.status import group_summary
-from clussvc.model.config import Group
+from clussvc.model.objects.groups import Group
 from clussvc.model.problems import Health
 
 if TYPE_CHECKING:

@@ -12,7 +12,8 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.patching.abandoned import is_abandoned, leftovers
 from clussvc.groups.patching.checks import service_obstacles
 from clussvc.groups.patching.moves import is_left_over
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.operations import Operation, running
 from clussvc.model.patching.runs import due_window, patch_runs
 from clussvc.model.patching.schedule import Window

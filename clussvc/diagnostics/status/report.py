@@ -22,7 +22,10 @@ from clussvc.diagnostics.status.suspended import SUSPENDED, suspension_of
 from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
 from clussvc.model.aliases import display_name
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.outages.interruptions import avoided_series
 from clussvc.model.problems import Health, Problem, worst

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.view import LiveView, SuspensionView
 
 SUSPENDED: Final = "Suspended"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from clussvc.diagnostics.snapshot import Probes, about_resource
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.claims import ClaimKind, Conflict, Declared, find_conflicts, parse_claim
 from clussvc.state.resources.known_types import find_type

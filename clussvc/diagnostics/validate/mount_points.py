@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from clussvc.diagnostics.snapshot import about_resource
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Level, Problem
 from clussvc.model.suggestions import command
 from clussvc.state.constraints.dependencies import closure, named

@@ -9,7 +9,8 @@ from clussvc.diagnostics.rules.load_balancing import problems_of_farm
 from clussvc.diagnostics.snapshot import Answers, about_resource
 from clussvc.diagnostics.status.farm_tolerance import farm_tolerance
 from clussvc.diagnostics.status.nlb_health import RUNNING, silent_host
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
 from clussvc.state.farm_state import Farm, farm_of

@@ -6,8 +6,9 @@ from collections.abc import Collection, Iterator
 
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.groups.switchover import running_reports
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Problem
 from clussvc.model.resources.ocf_agents import POSITION_COMMAND
 from clussvc.model.states import ResourceState

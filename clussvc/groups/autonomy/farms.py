@@ -7,7 +7,8 @@ beside a host that was added since.
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.nlb.balancers import is_stopped_host
 
 

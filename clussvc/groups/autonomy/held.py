@@ -19,9 +19,11 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from clussvc.groups.autonomy.permits import PeersConsulted, Permit, own_instances
-from clussvc.model.config import Config, Group, Move, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group, Move
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.nlb.balancers import settings_fixed_at_start
 from clussvc.state.result import with_groups, with_resources

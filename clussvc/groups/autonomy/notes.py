@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.groups.autonomy.permits import own_instances
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.state.constraints.dependencies import is_wanted
 
 

@@ -6,8 +6,9 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from clussvc.groups.autonomy.permits import own_instances
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView

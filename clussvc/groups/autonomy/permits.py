@@ -11,8 +11,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause
 from clussvc.nlb.balancers import is_stopped_host
 from clussvc.nlb.roster import Roster

@@ -19,8 +19,9 @@ from clussvc.groups.impact.values import Affected, Caution, Deletion, Impact, Re
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import Projection, kept_without_quorum
 from clussvc.groups.resources.restart_policy import RestartVerdict, decide
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.data.data_risks import DATA_LOST
 from clussvc.state.constraints.capacity import Usage, needs_permission
 from clussvc.state.constraints.dependencies import is_wanted

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.failover_policy import better_owners, failback_is_pending
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.sentences.reasons import failback_reason
 from clussvc.model.sites import preferred_nodes
 from clussvc.model.suggestions import command

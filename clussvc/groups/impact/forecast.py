@@ -12,8 +12,9 @@ from dataclasses import dataclass, field
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.replica_users import is_reader, replicas_used_by
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.instances import primary_resource_of
 from clussvc.state.resources.dependency import blocked_by

@@ -7,8 +7,9 @@ from typing import Final
 from clussvc.groups.impact.forecast import is_running
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.what_if import Changed, project
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.state.apply.entry import config_after
 from clussvc.state.constraints.capacity import needs_permission
 from clussvc.state.constraints.dependencies import is_wanted

@@ -12,8 +12,10 @@ from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.placement import constraining_resources, rejection
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.groups.switchover import open_comparison, running_reports
-from clussvc.model.config import Config, FenceDevice, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.clone_state import newest_attribute
 from clussvc.model.security.risks import NOT_STRICT
 from clussvc.model.states import ResourceState

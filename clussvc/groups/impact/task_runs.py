@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from clussvc.groups.impact.values import Caution, Impact
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.index import index_of
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import TASK_RUNNING, TASK_TYPE, Outcome, TaskRecord, TaskRun, stop_wait_ms
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.stops import DeletedResource
 
 

@@ -5,9 +5,10 @@ A move of many groups takes many entries. A scan for each would make its cost gr
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.index import changed_keys
+from clussvc.model.objects.resources import Resource
 
 
 def update_groups(by_group: dict[GroupId, list[Resource]], before: Config | None, now: Config) -> list[GroupId]:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.departure import is_shutting_down
 from clussvc.state.constraints.availability import stopping_dependents

@@ -36,7 +36,7 @@ from clussvc.groups.server_identity import server_identity
 from clussvc.groups.start_causes import StartCauses
 from clussvc.groups.switchover import awaits_demotion
 from clussvc.groups.takeover import awaits_test
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -49,6 +49,8 @@ from clussvc.model.monitor_messages import (
     mount_entries,
     secret_names_entry,
 )
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.programs.task_runs import is_task
 from clussvc.model.resources.durability import Durability

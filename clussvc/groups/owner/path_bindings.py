@@ -11,8 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.state.paths.implied import implied_dependencies, path_order
 

@@ -27,9 +27,10 @@ from clussvc.groups.owner.unproven import Capabilities
 from clussvc.groups.resources import check_policy
 from clussvc.groups.resources.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import TaskRecord, is_task
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
 from clussvc.model.sentences.details import is_subnet_missing

@@ -10,8 +10,10 @@ from collections.abc import Mapping
 
 from clussvc.groups.resources.restart_policy import RESTART_AND_FAIL_OVER
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.state.constraints.availability import essential_resources

@@ -7,8 +7,10 @@ from dataclasses import replace
 
 from clussvc.groups.owner.suspension import disk_obstacle
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, StartRecord
 from clussvc.model.resources.traits import Capability
 from clussvc.model.sentences.replay_backlog import backlog_ms_in

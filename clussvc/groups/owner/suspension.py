@@ -10,9 +10,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
+from clussvc.model.objects.groups import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.state.instances import primary_resource_of, replicas_of
 from clussvc.state.paths.implied import (

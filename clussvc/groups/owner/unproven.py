@@ -15,8 +15,8 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Final
 
 from clussvc.groups.resources.state_machine import STABLE_AFTER_MS, LocalResource
-from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.dependency import blocked_by

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.state.paths.implied import (
     members_with_implied,
 )

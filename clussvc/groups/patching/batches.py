@@ -7,8 +7,9 @@ from typing import Final
 
 from clussvc.groups.planning.constraints.colocation import colocated_set
 from clussvc.groups.planning.constraints.outlook import Outlook
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.nodes import Node
 from clussvc.state.apply.entry import BATCH_UPDATES_MAX
 from clussvc.state.updates import Batch, MoveGroup, WithholdGroups
 

@@ -10,7 +10,10 @@ from clussvc.groups.planning.drain import Avoided, drain
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.switchover import broken_replication
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
 from clussvc.state.apply.replicas.forced_promotion import uses_scores

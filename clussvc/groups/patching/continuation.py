@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.groups.patching.moves import is_left_over
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.patching.runs import patch_runs
 from clussvc.model.patching.stored_report import OpenTurn, Outcome, read_report
 

@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from clussvc.groups.planning.failover_policy import better_owners, failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.resources.check_policy import is_check
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.failures import CRASH_LOOP, root_cause
 from clussvc.state.constraints.dependencies import is_wanted
 

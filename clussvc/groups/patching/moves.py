@@ -13,8 +13,10 @@ from dataclasses import replace
 from clussvc.groups.planning.drain import Avoided, drain
 from clussvc.groups.promotion import is_leadership
 from clussvc.groups.reporting.what_if import Changed, project
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.patching.runs import failed_before
 from clussvc.model.states import MoveCause
 from clussvc.nlb.balancers import has_balancer

@@ -12,9 +12,11 @@ from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.groups.planning.placement import Choice, choose_target
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause
 from clussvc.model.view import NodeUptime
 from clussvc.state.updates import (

@@ -25,8 +25,11 @@ from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.groups.planning.placement import Choice, choose_target
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.sites import nodes_preferred_to
 from clussvc.model.states import MoveCause
 from clussvc.nlb.balancers import has_balancer, is_last_host

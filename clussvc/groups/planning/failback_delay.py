@@ -14,8 +14,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.view import NodeUptime
 from clussvc.quorum.membership.heartbeat import HeartbeatTable

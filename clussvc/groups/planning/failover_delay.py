@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from clussvc.model.config import Config, Group, Node, failover_delay_ms
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group, failover_delay_ms
+from clussvc.model.objects.nodes import Node
 from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from clussvc.state.constraints.dependencies import named
 

@@ -26,8 +26,10 @@ from clussvc.groups.planning.constraints.damping import unstable_ms
 from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, STABLE_MS, failback_wait_ms
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
-from clussvc.model.config import Config, Group, Resource, failback_window_open, failovers_in_period
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group, failback_window_open, failovers_in_period
+from clussvc.model.objects.resources import Resource
 from clussvc.model.sentences.reasons import FAILBACK_PREFIX
 from clussvc.model.sites import nodes_preferred_to, preferred_site_of
 from clussvc.model.states import MoveCause, ResourceState, StartWait

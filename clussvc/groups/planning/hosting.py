@@ -7,8 +7,9 @@ from dataclasses import dataclass, field
 
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.stability import unstable_nodes
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import StartWait
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from clussvc.groups.planning.placement import rejection
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 
 

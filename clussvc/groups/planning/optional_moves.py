@@ -23,8 +23,9 @@ from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import reader_obstacle
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.state.constraints.dependencies import is_wanted
 from clussvc.state.resources.data_risks import move_loss
 

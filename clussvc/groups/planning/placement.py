@@ -44,10 +44,12 @@ from clussvc.groups.planning.sites import manual_move_command, outside_best_site
 from clussvc.groups.promotion import force_hint, is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import is_reader, reads_delayed_replica
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.messages import Message, extended_reason
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause
 from clussvc.state.constraints.availability import Availability
 from clussvc.state.constraints.capacity import demand, needs_permission

@@ -44,9 +44,11 @@ from clussvc.groups.planning.maintenance_timers import due_maintenance_updates
 from clussvc.groups.planning.placement import Choice, choose_target, obstacle, ownership_obstacle
 from clussvc.groups.promotion import is_leadership, owner_obstacle
 from clussvc.groups.takeover import failed_test, promotion_delay, ready_successors
-from clussvc.model.config import Config, Group, Move, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
+from clussvc.model.objects.groups import Group, Move
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, StartWait
 from clussvc.model.view import NodeUptime

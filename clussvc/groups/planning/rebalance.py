@@ -13,8 +13,9 @@ from clussvc.groups.planning.constraints.soft_moves import conflict_free_nodes, 
 from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.failover_policy import better_owners
 from clussvc.groups.planning.optional_moves import Purpose
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.constraints.dependencies import named
 from clussvc.state.resources.alternatives import is_idle

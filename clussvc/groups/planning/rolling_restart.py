@@ -8,8 +8,10 @@ from itertools import chain
 
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.resources.check_policy import is_check
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import find_operation
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost

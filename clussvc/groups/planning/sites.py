@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.sites import nodes_in_site, preferred_site_of, same_site, site_names, site_of
 from clussvc.model.states import MoveCause
 from clussvc.model.suggestions import command

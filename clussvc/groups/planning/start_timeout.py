@@ -16,8 +16,10 @@ from collections.abc import Iterable, Mapping
 from clussvc.groups.planning.failover_policy import failover_allowance
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.updates import MoveGroup

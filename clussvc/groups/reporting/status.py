@@ -11,8 +11,10 @@ from dataclasses import dataclass
 
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.reporting.waits import is_blocked, wait_of
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.state.checks.eligibility import check_can_own

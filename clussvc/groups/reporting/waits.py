@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import plan
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import bare_reason
+from clussvc.model.objects.groups import Group
 from clussvc.state.checks.eligibility import check_can_own
 from clussvc.state.constraints.capacity import needs_permission
 from clussvc.state.constraints.dependencies import is_wanted

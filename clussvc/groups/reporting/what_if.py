@@ -22,9 +22,12 @@ from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.groups.resources.restart_policy import RestartVerdict, decide
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.messages import bare_reason
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.sentences.details import HANDED_OVER

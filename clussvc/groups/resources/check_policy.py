@@ -16,7 +16,8 @@ from clussvc.groups.resources.restart_policy import (
     RestartVerdict,
     count_recent,
 )
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.failures import FAILS_ALONE, REPLACED, root_cause
 from clussvc.model.resources.traits import Capability
 from clussvc.state.resources.known_types import type_of

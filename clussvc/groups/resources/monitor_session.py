@@ -31,7 +31,7 @@ from clussvc.groups.resources.monitor_pool import (
     package_monitor,
 )
 from clussvc.model.aliases import display_name
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import ResourceId
 from clussvc.model.index import changed_keys, index_of
@@ -53,6 +53,7 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
     TerminateResource,
 )
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing

@@ -28,8 +28,8 @@ from dataclasses import dataclass, field, replace
 
 from clussvc.groups.resources import check_policy, restart_policy
 from clussvc.groups.resources.restart_policy import RestartBackoff, RestartVerdict
-from clussvc.model.config import Resource
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.failures import CRASH_LOOP, RESTART_DUE, root_cause
 from clussvc.model.resources.starts import StartRecord
 from clussvc.model.sentences.details import is_crash_loop, reports_waiting, without_crash_loop

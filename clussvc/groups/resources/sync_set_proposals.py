@@ -9,9 +9,10 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from clussvc.groups.resources.monitor_session import CommandMonitor
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.states import ResourceState

@@ -10,7 +10,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.resources.resource_type import TypeDeclaration

@@ -10,8 +10,9 @@ from collections.abc import Callable, Iterator, Mapping
 from ipaddress import ip_address
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, bad_property, claimed_twice
 from clussvc.model.resources.resource_type import (
     DWORD_MAX,

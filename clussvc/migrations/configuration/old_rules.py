@@ -11,8 +11,9 @@ from typing import Any, Final
 
 from clussvc.migrations.configuration import lacks, level0
 from clussvc.model import settings
-from clussvc.model.config import Certificate, Config
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.model.objects.credentials import Certificate
 from clussvc.model.properties import private_changes
 from clussvc.model.reports import (
     Report,

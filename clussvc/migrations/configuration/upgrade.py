@@ -9,9 +9,10 @@ from typing import Final
 from clussvc.api.engine.leftovers import abandoned_progress
 from clussvc.migrations.configuration.fence_fallbacks import keep_fallbacks
 from clussvc.migrations.configuration.old_rules import with_former_guarantee
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.records import Record
 from clussvc.model.resources.replicas import NOT_CAUGHT_UP, WalHistory

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.tags import tag_of
 

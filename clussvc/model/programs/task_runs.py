@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.model.monitor_messages import PropertyValue
 
 if TYPE_CHECKING:
-    from clussvc.model.config import Resource
+    from clussvc.model.objects.resources import Resource
 
 TASK_TYPE: Final = "Scheduled Task"
 LAST_RUN: Final = "LastRun"

@@ -11,8 +11,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 
 Declared = Mapping[ResourceId, Sequence[str]]
 

@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Final, Literal
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 
 Figures = Mapping[str, int]

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.model.config import Node
+from clussvc.model.objects.nodes import Node
 
 ATTRIBUTES_MAX: Final = 256
 """The number of attributes of one node with the same lifetime."""

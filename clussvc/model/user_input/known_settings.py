@@ -11,7 +11,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from clussvc.model.config import PING_TARGETS, Config, Group, Network, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import PING_TARGETS, Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.patching import settings as patching
 from clussvc.model.properties import find_property, kind_of
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS

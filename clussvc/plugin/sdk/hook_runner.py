@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.plugin.sdk.catalogue import defines
 from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.types.base import ResourceType

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
-from clussvc.model.config import Node
+from clussvc.model.objects.nodes import Node
 from clussvc.model.sentences.details import STOPPING
 from clussvc.model.states import NodePhase
 from clussvc.quorum.membership.regroup import RESTART_GRACE_MS

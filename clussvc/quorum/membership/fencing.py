@@ -32,8 +32,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
 from clussvc.model.states import NodePhase
 from clussvc.quorum.membership.failure_quorum import FailureQuorum

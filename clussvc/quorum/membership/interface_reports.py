@@ -14,8 +14,9 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from operator import is_not
 
-from clussvc.model.config import Config, Interface
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.networks import Interface
 from clussvc.state.nodes.connectivity import (
     LinkStatus,
     has_new_fault,

@@ -17,9 +17,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.node import STOPPED_EARLIER
 from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.resources.starts import MEASURED_DELAY

@@ -6,7 +6,8 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.model.config import Config, failover_delay_ms
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import failover_delay_ms
 
 SELF_FENCING_TOPIC: Final = "self-fence"
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Group, failover_delay_ms
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group, failover_delay_ms
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.states import MoveCause
 from clussvc.quorum.ranking import wins_tie

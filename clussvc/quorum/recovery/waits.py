@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
-from clussvc.model.config import Config, Group, failover_delay_ms
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group, failover_delay_ms
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.sentences.replay_backlog import backlog_ms_in
 from clussvc.quorum.recovery.starts import expected_start_ms, started_resources

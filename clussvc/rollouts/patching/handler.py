@@ -21,8 +21,10 @@ from clussvc.groups.impact.task_runs import running_tasks, stop_caution
 from clussvc.groups.patching import abandoned, batches, continuation, failures, moves, versions
 from clussvc.groups.patching.checks import Obstacle, recovery_problem, service_obstacles
 from clussvc.groups.planning.drain import Avoided
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.operations import Operation
 from clussvc.model.patching.inventory import Inventory, InventoryQuestion
 from clussvc.model.patching.jobs import Action, HostFacts, HostQuestion, JobQuestion, JobStatus, without_nulls

@@ -26,9 +26,10 @@ from typing import Final
 import msgspec
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import encodable
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.states import NodePhase
 from clussvc.model.user_input.pacemaker_durations import duration_ms

@@ -12,8 +12,10 @@ import msgspec
 from clussvc.groups.promotion import is_candidate
 from clussvc.groups.switchover import primary_view, replica_view
 from clussvc.groups.takeover import with_test
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.clone_state import CloneState, Member, Role, member_attribute, promotion_attribute
 from clussvc.model.resources.ocf_agents import INSTANCE
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView

@@ -12,8 +12,9 @@ from pathlib import Path
 
 from clussvc.consensus.transport.authority import Authority, KeyPair, new_signing_request, same_subject
 from clussvc.consensus.transport.request import fetch_authorities
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.nodes import Node
 from clussvc.service.backups.backup import Backup
 from clussvc.setup.bootstrap import Bootstrap, raise_boot, refuse_second_cluster, write_keys
 from clussvc.setup.forced_start import StoredState, begin_alone

@@ -9,9 +9,10 @@ from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.config_checks import check_on
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark, split_remarks
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.state.resources.known_types import check_private, find_type

@@ -11,8 +11,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.config import Node
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.figures import FIGURES_AGE_MAX_MS, FIGURES_TOPIC, ClusterFigures
 from clussvc.plugin.metrics import Published, local_figures
 from clussvc.system.syscalls import boottime_s

@@ -58,8 +58,9 @@ from clussvc.consensus.transport.wire import FrameKind
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.groups.providers import host_mounts, readiness_values
-from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import GAP
 from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC

@@ -12,9 +12,10 @@ from urllib.parse import unquote
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.probes import is_second_copy
 from clussvc.groups.probing import managed_on
-from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.resources.catalogue import built_in_type, installed_types, is_built_in_name
 from clussvc.service.resource_types.inspector import TypeInspector

@@ -18,10 +18,11 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.security.redaction import Redactor

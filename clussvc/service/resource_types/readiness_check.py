@@ -14,10 +14,12 @@ from typing import Final
 import structlog
 
 from clussvc.groups.providers import host_mounts, readiness_values
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.states import ResourceState

@@ -13,9 +13,10 @@ from typing import Final
 import structlog
 
 from clussvc.groups import probing
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.state.updates import ReportSecondCopies, Update

@@ -10,9 +10,10 @@ from collections.abc import Callable, Sequence
 import structlog
 
 from clussvc.core.events import FenceFinished, UnfenceFinished
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.ports import fence_agents
 from clussvc.model.states import ResourceState
 from clussvc.monitor.fencing import agents

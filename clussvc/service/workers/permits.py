@@ -21,9 +21,10 @@ from clussvc.consensus.transport.request import HANDSHAKE_TIMEOUT_S, query_membe
 from clussvc.consensus.transport.wire import FrameKind
 from clussvc.groups.autonomy import permits
 from clussvc.groups.autonomy.permits import PeerAnswer, PeersConsulted, Permit
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.nodes import Node
 from clussvc.nlb.roster import Roster
 from clussvc.system.files import replace_file
 

@@ -18,8 +18,10 @@ from typing import Final
 import structlog
 
 from clussvc.groups.preparations import resource_digest
-from clussvc.model.config import INSTANCE_SIGN, Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import files_in, without_content

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Checkpoint, Config
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.objects.resources import Checkpoint
 from clussvc.model.reports import Report, bad_argument, limit_reached
 from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.model.settings import (

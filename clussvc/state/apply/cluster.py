@@ -7,10 +7,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Config, Group, JoinToken, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.messages import Listed, Message
+from clussvc.model.objects.credentials import JoinToken
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.patching.settings import SCHEDULE_SETTINGS
 from clussvc.model.properties import BadValue, common_changes, convert_profile, private_changes
 from clussvc.model.quorum import Quorum

@@ -11,9 +11,10 @@ from collections.abc import Iterable, Iterator, Set
 from dataclasses import replace
 from typing import Any
 
-from clussvc.model.config import Config, Group, Move
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.index import changed_keys, index_of
+from clussvc.model.objects.groups import Group, Move
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
 from clussvc.model.settings import FENCE_DEVICES_MAX

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from clussvc.model.config import Config, Group, Move, Resource
+from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group, Move
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import GROUP_PROPERTIES, StoredValue, common_changes, display_value, private_changes
 from clussvc.model.records import Record
 from clussvc.model.reports import (

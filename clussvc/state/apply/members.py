@@ -7,9 +7,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, JoinToken, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NODES_MAX, NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.credentials import JoinToken
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.quorum import NODE_NUMBER_MAX, QuorumKind
 from clussvc.model.reports import (
     Report,

@@ -11,9 +11,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Move, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.groups import Group, Move
+from clussvc.model.objects.nodes import Node
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.records import Record
 from clussvc.model.reports import (

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clussvc.model.config import Config, ReloadFailure, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
+from clussvc.model.objects.resources import ReloadFailure, Resource
 from clussvc.model.outages.network import with_delay
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity

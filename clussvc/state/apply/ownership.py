@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, FailoverRequest, Group, Move, failovers_in_period
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.groups import FailoverRequest, Group, Move, failovers_in_period
 from clussvc.model.reports import Report, Severity, group_is_moving, stale
 from clussvc.model.settings import FAILOVER_HISTORY_MAX
 from clussvc.model.sites import nodes_preferred_to

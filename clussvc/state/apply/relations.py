@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import (
     Report,
     bad_argument,

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NODE_ID_MAX, NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.maintenance_mode import maintenance_key
 from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.model.reports import Report, limit_reached

@@ -6,9 +6,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from clussvc.model.aliases import display_name
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.messages import joined
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import RUNS
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import (

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.messages import Message
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, group_is_moving, stale
 from clussvc.model.states import ResourceState
 from clussvc.model.win32 import Win32

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Move
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.groups import Group, Move
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.sites import nodes_in_site, preferred_site_of
 from clussvc.model.states import MoveCause, ResourceState

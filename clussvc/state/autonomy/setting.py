@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.traits import Capability
 from clussvc.nlb.balancers import has_balancer
 from clussvc.state.instances import primary_resources_of

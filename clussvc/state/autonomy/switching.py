@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Move
+from clussvc.model.config import Config
 from clussvc.model.index import changed_keys
+from clussvc.model.objects.groups import Group, Move
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, bad_argument

@@ -13,10 +13,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, claimed_twice
 from clussvc.model.resources.resource_type import TypeDeclaration, claimed, complete_private
 from clussvc.model.settings import RESOURCES_MAX

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from clussvc.model.config import Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.win32 import Win32
 from clussvc.state.constraints.capacity import amounts_problem

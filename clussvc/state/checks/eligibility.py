@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.reports import Report, node_is_down, node_is_paused, not_possible_owner, type_missing, type_unusable
 from clussvc.state.refusals import instance_on_node, node_is_stopping, replica_out_of_sync
 from clussvc.state.replication.sync_set import out_of_sync_reason

@@ -6,10 +6,15 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.index import index_of
 from clussvc.model.messages import Message
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import is_printable
 from clussvc.model.reports import Report, bad_name, object_exists
 

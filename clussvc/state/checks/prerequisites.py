@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.messages import Message, joined
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, missing_dependency, not_configured, type_not_found
 from clussvc.model.resources.resource_type import stands_for
 from clussvc.model.win32 import Win32

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Container
 from enum import IntEnum, unique
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
 from clussvc.state.constraints.conditions import unmet_condition

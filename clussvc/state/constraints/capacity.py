@@ -10,9 +10,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Final
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import StartWait
 from clussvc.state.constraints.availability import may_be_running
 

@@ -7,7 +7,8 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from clussvc.model.config import Group, Node
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 
 _CONDITION: Final = re.compile(r"(!?)([^ !=<>]+)(?: *(!=|<=|>=|=|<|>) *([^ =<>].*))?")
 _NUMBER: Final = re.compile(r"[+-]?(?:[0-9]{1,20}(?:\.[0-9]{1,20})?|INFINITY)")

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.index import index_of
+from clussvc.model.objects.groups import Group
 
 CHAIN_LENGTH_MAX: Final = 50
 """The maximum number of groups in a chain of dependencies. It bounds every recursion over the graph."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.state.constraints.capacity import CLASS_PREFIX, Usage, amounts, demand
 from clussvc.state.constraints.dependencies import closure, named
 from clussvc.state.resources.alternatives import group_owners

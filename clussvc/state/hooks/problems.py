@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
 from clussvc.state.hooks.calls import CallHook, call_for_each
 from clussvc.state.hooks.results import ResourceProblem

@@ -21,7 +21,9 @@ from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
 
 if TYPE_CHECKING:
-    from clussvc.model.config import Config, Node, Resource
+    from clussvc.model.config import Config
+    from clussvc.model.objects.nodes import Node
+    from clussvc.model.objects.resources import Resource
     from clussvc.model.operations import Operation
 
 Values = Mapping[str, PropertyValue]

@@ -38,8 +38,10 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from itertools import combinations
 
-from clussvc.model.config import Config, Interface, Network, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.networks import Interface, Network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import InterfaceState, NetworkState
 
 

@@ -8,8 +8,10 @@ import shlex
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.traits import Capability
 from clussvc.state.resources.known_types import has_capability
 

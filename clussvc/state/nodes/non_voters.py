@@ -6,8 +6,9 @@ step as for an eviction, and then its membership of the Raft log (docs/decisions
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report, bad_property
 
 

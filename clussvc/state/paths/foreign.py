@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.index import index_of
+from clussvc.model.objects.resources import Resource
 from clussvc.state.paths.implied import holders_of, mounts_among
 from clussvc.state.paths.known_paths import NamedPath, named_paths
 from clussvc.state.resources.known_types import is_disk

@@ -13,8 +13,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.state.paths.known_paths import NamedPath, is_inside, mount_of, named_paths
 from clussvc.state.resources.dependency import graph_of, is_optional, providers_closure
 

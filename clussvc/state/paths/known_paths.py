@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.claims import normal_path
 from clussvc.model.resources.ocf_agents import agent_type
 from clussvc.model.resources.resource_type import complete_private

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.sites import same_site
 from clussvc.state.instances import replicas_of

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.state.resources.alternatives import group_owners
 
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
+from clussvc.model.objects.resources import Resource
 from clussvc.model.security.risks import NOT_STRICT, Risk, RiskKind
 from clussvc.model.states import ResourceState
 from clussvc.state.instances import possible_nodes, primary_resources_of, replicas_of

@@ -21,9 +21,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.clone_state import primary_attribute
 from clussvc.model.resources.switchover import PrimaryRecord, decode_record
 from clussvc.model.states import ResourceState

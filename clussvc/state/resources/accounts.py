@@ -6,7 +6,8 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.program_hooks import IMAGE

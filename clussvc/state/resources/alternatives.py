@@ -12,8 +12,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.sentences.details import is_subnet_missing
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.dependency import blocked_by, is_optional

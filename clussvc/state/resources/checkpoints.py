@@ -13,10 +13,11 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.model.config import Checkpoint, Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import CheckpointSpec
+from clussvc.model.objects.resources import Checkpoint, Resource
 from clussvc.model.resources.data.checkpoint_size import checkpoint_size
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 

@@ -13,8 +13,10 @@ Whenever it does move, the warning becomes a ``data-lost`` warning
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import code_in
 from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES, STOP_LOSES_DATA
 from clussvc.model.states import MoveCause

@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
-from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.resources import Resource
 
 Graph = Mapping[ResourceId, Sequence[ResourceId]]
 """Mapping from each resource to its providers."""

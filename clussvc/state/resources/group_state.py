@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from clussvc.model.config import Resource
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import GroupState, ResourceState
 
 

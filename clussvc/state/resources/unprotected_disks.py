@@ -6,8 +6,10 @@ reported otherwise. docs/decisions/fencing.md has the reasons.
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, UNPROTECTED

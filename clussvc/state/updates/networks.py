@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.config import Interface
 from clussvc.model.ids import NetworkId, NodeId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.networks import Interface
 from clussvc.model.tags import tagged
 
 

@@ -9,7 +9,7 @@ import pytest
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.server import AdminServer
-from clussvc.model.config import Checkpoint
+from clussvc.model.objects.resources import Checkpoint
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
 from clussvc.plugin.types.type_info import declaration_of

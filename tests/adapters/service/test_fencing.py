@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.fencing import slow_timeout_ms
-from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.reports import no_quorum
 from clussvc.monitor.fencing.agents import read_metadata
 from clussvc.service.workers import fence_recorder

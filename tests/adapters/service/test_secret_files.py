@@ -4,8 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import ConfigFile
 from clussvc.plugin.paths import recorded_files, remember_secret_files

@@ -5,8 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.model.settings import CLOUD, LAN
 from clussvc.monitor.fencing import armed_record, machine
 from clussvc.service.runtime import SystemClock

@@ -4,8 +4,9 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
-from clussvc.model.config import Group, Resource
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
 from tests.cli.fake_access import FakeAccess

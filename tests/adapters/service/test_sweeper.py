@@ -5,8 +5,9 @@ import os
 import uuid
 
 from clussvc.groups.preparations import resource_digest
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.resources import Resource
 from clussvc.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.resources.types.application.preparation import PreparationRecords

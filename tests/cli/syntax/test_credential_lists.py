@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clussvc.model.config import Certificate
+from clussvc.model.objects.credentials import Certificate
 from tests.cli.syntax.test_linux_style import access, run
 
 __all__ = ["access", "run"]

@@ -6,7 +6,9 @@ from random import Random
 import pytest
 
 from clussvc.groups.autonomy import farms
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.nlb.config.parameters import HostParameters
 from clussvc.nlb.config.port_rule import DEFAULT_RULES
 from clussvc.nlb.config.properties import TYPE_NAME

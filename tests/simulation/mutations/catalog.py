@@ -51,9 +51,12 @@ from clussvc.groups.resources.monitor_pool import MonitorPool
 from clussvc.groups.resources.restart_policy import RestartBackoff
 from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model import reports
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing

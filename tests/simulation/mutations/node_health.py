@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.core import health as health_module
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.links import LinkSupervisor
-from clussvc.model.config import Node
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.membership import regroup
 from clussvc.quorum.membership.heartbeat import HeartbeatTable

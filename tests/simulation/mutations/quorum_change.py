@@ -13,8 +13,9 @@ from collections.abc import Generator
 from dataclasses import replace
 from typing import Any
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.quorum.lease import QuorumLease
 from clussvc.quorum.membership import regroup
 from clussvc.quorum.membership.failure_quorum import FailureQuorum

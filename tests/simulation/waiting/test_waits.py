@@ -4,7 +4,7 @@ import pytest
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.prediction import Loss, expected_outages
-from clussvc.model.config import Group
+from clussvc.model.objects.groups import Group
 from clussvc.model.resources.starts import NOT_SUSPENDABLE
 from clussvc.model.settings import auto_timing
 from clussvc.state.apply import groups as group_rules

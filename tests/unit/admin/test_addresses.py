@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.groups.networks import peer_addresses
-from clussvc.model.config import Interface
+from clussvc.model.objects.networks import Interface
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
 from clussvc.state.resources.mistakes import mistakes_of

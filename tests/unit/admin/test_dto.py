@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.admin.views.dto import group_of
-from clussvc.model.config import Move
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Move
 from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.groups.samples import cluster, group, node, resource
 

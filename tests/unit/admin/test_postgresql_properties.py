@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.model.config import Resource
+from clussvc.model.objects.resources import Resource
 from tests.unit.groups.test_promotion import world_of
 from tests.unit.state.hooks.samples import refusals
 

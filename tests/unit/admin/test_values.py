@@ -6,9 +6,9 @@ import pytest
 
 from clussvc.admin.values import common_changes, private_changes
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
 from clussvc.model.reports import Report
 from clussvc.resources.types.network.ip_address import IPAddress
 

@@ -46,7 +46,7 @@ from clussvc.core.events import (
 from clussvc.core.node import NodeCore
 from clussvc.core.resources import START_REPORT_DELAY_MS
 from clussvc.core.shutdown import TERMINATE_TIMEOUT_MS
-from clussvc.model.config import PING_TARGETS, Config, Interface, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import (
@@ -66,6 +66,8 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
     TerminateResource,
 )
+from clussvc.model.objects.networks import PING_TARGETS, Interface
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import bad_argument
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import MoveCause, NodePhase, ResourceState

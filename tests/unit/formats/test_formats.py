@@ -7,9 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.tags import tag_of
 from clussvc.plugin.monitor_link.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_declarations

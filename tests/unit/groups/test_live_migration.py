@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.groups.live_migration import migrations
 from clussvc.groups.planning.planner import plan
-from clussvc.model.config import Move
+from clussvc.model.objects.groups import Move
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
 from clussvc.model.states import MoveCause
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL, cluster, group, resource

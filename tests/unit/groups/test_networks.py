@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes, network_of, properties_on_node
-from clussvc.model.config import Config, Interface, Resource, default_network
+from clussvc.model.config import Config
+from clussvc.model.objects.networks import Interface, default_network
+from clussvc.model.objects.resources import Resource
 
 from .samples import N1, N2, N3, cluster, group, node, resource
 

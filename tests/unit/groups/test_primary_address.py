@@ -5,8 +5,12 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups import promotion
-from clussvc.model.config import Config, Group, Interface, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Interface
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_type

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.progress import Operation, Stage, of_all, of_group, of_node, of_quorum, of_resource
-from clussvc.model.config import FailoverRequest, Move
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.groups import FailoverRequest, Move
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, LocalResourceView

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from clussvc.groups import providers
 from clussvc.groups.providers import providers_of
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import ResourceSpec
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.plugin.sdk.provider import provider_in, providers_in
 from clussvc.resources.catalogue import built_in_declarations

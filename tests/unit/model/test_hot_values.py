@@ -6,8 +6,9 @@ import dataclasses
 
 import pytest
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
+from clussvc.model.objects.groups import Group
 from clussvc.model.records import Author
 
 

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
 from clussvc.model.levels import LEVEL_MIN
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import (
     DWORD_MAX,
     PRIVATE_PROPERTIES_MAX,

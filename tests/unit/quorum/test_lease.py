@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost

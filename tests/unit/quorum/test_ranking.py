@@ -6,8 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.quorum.ranking import vote_rank
 from tests.unit.quorum.test_two_nodes import N1, N2, PLAIN

@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness

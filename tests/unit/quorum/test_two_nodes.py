@@ -10,9 +10,11 @@ from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.views import dto
 from clussvc.diagnostics.rules.two_nodes import tie_cause, tie_warnings
 from clussvc.groups.reporting.what_if import quorum_outlook
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.states import NodePhase
 from clussvc.model.view import TIE_REMEDY, LiveView, PeerView

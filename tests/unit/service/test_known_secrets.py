@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import threading
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
 from clussvc.model.security import redaction
 from clussvc.service import known_secrets
 from clussvc.service.known_secrets import KnownSecrets

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.providers import readiness_values
-from clussvc.model.config import Interface
+from clussvc.model.objects.networks import Interface
 from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.readiness_check import ReadinessChecker

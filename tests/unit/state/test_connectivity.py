@@ -9,9 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.model.config import Config, Interface, Network, Node, default_network
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.networks import Interface, Network, default_network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import InterfaceState, NetworkState
 from clussvc.state.nodes.connectivity import (
     LinkStatus,

@@ -6,10 +6,16 @@ from dataclasses import fields, replace
 
 import pytest
 
-from clussvc.model.config import Config, FenceDevice, Group, JoinToken, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, RequestId
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
+from clussvc.model.objects.credentials import JoinToken
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.model.voting.witness import Witness

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from clussvc.diagnostics.validate.mount_points import mount_findings
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.owned_groups import OwnedGroups
-from clussvc.model.config import Move
 from clussvc.model.monitor_messages import BringOnline, ResourceReported
+from clussvc.model.objects.groups import Move
 from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
 from clussvc.model.resources.stops import DeletedResource
 from clussvc.model.states import MoveCause, ResourceState

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_declarations

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId
 from clussvc.model.monitor_messages import (
@@ -24,6 +24,7 @@ from clussvc.model.monitor_messages import (
     TakeOffline,
     TerminateEverything,
 )
+from clussvc.model.objects.nodes import Node
 from clussvc.model.records import Author, HistoryEntry, Record
 from clussvc.model.tags import tagged
 from clussvc.state import updates

@@ -7,7 +7,8 @@ import shlex
 from collections.abc import Iterator
 from ipaddress import ip_network
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.state.farm_state import Farm, farms

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.handlers.base import Refused
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.messages import Listed, Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.state.resources.dependency import dependents_first

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Container
 
 from clussvc.admin.handlers.base import Refused
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.nlb.balancers import rules_after_rename, rules_following

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.many import DryRun
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.state.resources.addresses import parse_address
 from clussvc.state.resources.known_types import type_of
 from clussvc.state.updates import Batch, SetResourceProperties, Update

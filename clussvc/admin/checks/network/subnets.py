@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence, Set
 
 from clussvc.groups.impact.values import Caution
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.traits import Capability
 from clussvc.state.hooks.views import ClusterView, ResourceView

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.state.paths.implied import implied_dependencies, members_with_implied
 from clussvc.state.resources.dependency import blocked_by, graph_of, providers_closure
 from clussvc.state.updates import Batch, OfflineResource, OnlineResource, Update

@@ -6,9 +6,10 @@ consent lifts it: a request that means root can say so.
 
 from __future__ import annotations
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.index import changed_keys
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.state.resources.accounts import account_of_resource

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.check_timeouts import timeout_refusal
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.index import changed_keys
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32
 from clussvc.state.hooks.calls import NoAnswer, call_for_each

@@ -9,8 +9,9 @@ from typing import Final
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.claims import declared_claims
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind, normal_path, parse_claim
 from clussvc.model.resources.resource_type import claimed

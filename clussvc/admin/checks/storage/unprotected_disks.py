@@ -5,8 +5,9 @@ from __future__ import annotations
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.storage.disks import disk_uses
 from clussvc.groups.config_checks import check_on, checking_node
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.resource_type import missing_values

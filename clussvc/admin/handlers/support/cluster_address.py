@@ -8,9 +8,10 @@ from clussvc import api
 from clussvc.admin.handlers.base import BadArgument
 from clussvc.api.requests import Change, plain
 from clussvc.api.support.arguments import assigned
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.messages import Suggestion
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources import cluster_address as own
 
 

@@ -21,7 +21,8 @@ from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.diagnostics.history.timeline import timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.groups.autonomy.observation import describe_running, online_instances, serving_since
-from clussvc.model.config import Group, Node
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.outages.retention import STATE, Retained
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection

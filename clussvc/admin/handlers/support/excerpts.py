@@ -17,7 +17,7 @@ from clussvc.diagnostics.history.names import Renames
 from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH
 from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.diagnostics.history.states import is_settled
-from clussvc.model.config import Group
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.retention import BASELINE, READ_MAX, STATE, TRIMMED, Retained
 from clussvc.model.records import GAP, HistoryEntry

@@ -12,9 +12,9 @@ from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Plain
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
-from clussvc.model.config import Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.messages import Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.win32 import Win32

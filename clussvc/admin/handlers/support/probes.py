@@ -13,9 +13,10 @@ from clussvc.admin.checks.probes import NodeWarnings, pacemaker_nodes, probe_res
 from clussvc.admin.checks.targets import with_answers
 from clussvc.admin.claims import declared_claims
 from clussvc.diagnostics.snapshot import Answers, Probes
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.resources import Resource
 from clussvc.nlb.config.properties import NlbProperties
 from clussvc.state.farm_state import farms
 from clussvc.state.hooks.calls import call_for_each

@@ -10,7 +10,12 @@ from clussvc.admin.values import common_changes, private_changes
 from clussvc.admin.views import dto
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.properties import common_values, kind_of
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.state.secret_values import Holder, shown_private

@@ -17,8 +17,10 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.support.arguments import LAST_LINES_MAX
-from clussvc.model.config import INSTANCE_SIGN, Node, Resource
 from clussvc.model.messages import Message, encodable
+from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC, LogEntry
 from clussvc.model.win32 import Win32

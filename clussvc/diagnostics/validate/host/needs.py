@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from clussvc.diagnostics.validate.host.facts import Needs, Port
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.resources.traits import Capability
 from clussvc.state.hooks.calls import CallHook, call_for_each
 from clussvc.state.hooks.results import HostServer

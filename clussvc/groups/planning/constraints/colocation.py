@@ -9,8 +9,9 @@ from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import constraint_obstacle, ownership_obstacle, rejection
 from clussvc.groups.planning.sites import site_obstacle
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import StartWait
 from clussvc.state.constraints.availability import Availability

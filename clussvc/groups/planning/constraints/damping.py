@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import ResourceState
 from clussvc.state.constraints.dependencies import named
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from clussvc.groups.planning.constraints.outlook import Outlook, is_tentative
-from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.state.constraints.availability import Availability
 from clussvc.state.constraints.capacity import Amounts

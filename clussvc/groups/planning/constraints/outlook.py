@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from functools import cached_property
 
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, StartWait
 from clussvc.state.checks.eligibility import check_can_own
 from clussvc.state.constraints.availability import Availability, availability, describe_need

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator
 
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.promotion import is_leadership, promotion_obstacle
-from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.state.checks.eligibility import check_possible_owner
 from clussvc.state.constraints.availability import Availability
 from clussvc.state.constraints.conditions import unmet_condition

@@ -10,8 +10,8 @@ from clussvc.groups.planning.constraints.outlook import is_tentative
 from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.failover_policy import scheduled_failback
 from clussvc.groups.planning.optional_moves import Purpose
-from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.resources.traits import Capability
 from clussvc.model.sites import nodes_preferred_to, same_site

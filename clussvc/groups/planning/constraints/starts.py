@@ -10,8 +10,8 @@ from clussvc.groups.planning.constraints.displacement import cheapest_displaceme
 from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.draft import Blocked, Draft
 from clussvc.groups.planning.placement import Choice, constraint_obstacle
-from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.state.apply.constraints import is_stoppable, without_resume_partners

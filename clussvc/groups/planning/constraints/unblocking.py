@@ -20,9 +20,9 @@ from clussvc.groups.planning.draft import Draft
 from clussvc.groups.planning.failover_delay import remaining_delay_ms
 from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.groups.readiness import unready_nodes
-from clussvc.model.config import Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import extended_reason
+from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.model.suggestions import command

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final, assert_never
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import Channel, LinkFault
 

@@ -23,8 +23,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.config_files import SECRET_FILES, files_in
 from clussvc.model.user_input.program_values import DEFAULT_MODES as DEFAULT_MODES

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from clussvc.groups.mirrors import mirror_size
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.sentences.replica_status import is_mirror_in_sync
 from clussvc.model.states import ResourceState

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.resources.clone_state import CloneState, DataPosition, Notification, Role
 from clussvc.model.resources.ocf_agents import INFINITY, describe_score
 from clussvc.model.resources.replicas import Primary, ReplicaStatus

@@ -18,9 +18,9 @@ from typing import Any, Final
 
 import msgspec
 
-from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
+from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.model.resources.clone_state import (
     CloneState,
     DataPosition,

@@ -12,8 +12,9 @@ from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import readers_of
 from clussvc.model import reports
-from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.plugin.handler import PackageHandler
 from clussvc.plugin.replica_admin.handler import parts_of

@@ -10,8 +10,8 @@ from clussvc.admin.handlers.support.node_questions import ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
-from clussvc.model.config import Resource
 from clussvc.model.messages import Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import complete_private

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from clussvc.admin.handlers.base import BadArgument, Refused, answers, makes
 from clussvc.api.requests import encoded
-from clussvc.model.config import Resource
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_TYPE, TaskRecord
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState

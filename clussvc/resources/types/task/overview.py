@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.groups.impact.task_runs import run_in_progress, tasks_in
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import RUN_REQUEST, Outcome, TaskRecord
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState

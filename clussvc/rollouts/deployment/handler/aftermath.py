@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.api.support.deployments import GroupPlan
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
 from clussvc.model.operations import Operation
 from clussvc.state.constraints.dependencies import all_firm_providers, instances_or_self
 from clussvc.state.updates import ClearFailures, OnlineResource

@@ -11,8 +11,8 @@ from typing import Final
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.admin.typed_queries import NoAnswer
 from clussvc.groups.preparations import is_program
-from clussvc.model.config import Resource
 from clussvc.model.messages import Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.hooks import CommandState
 from clussvc.model.reports import Report
 from clussvc.model.user_input.program_hooks import TIMEOUT_S_MAX

@@ -10,9 +10,11 @@ from clussvc.admin.document.layout import RESOURCES, WISH, Plain
 from clussvc.admin.restore.steps import size_of
 from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.api.support.deployments import GroupPlan
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.sentences.replica_status import settings_pending_restart
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests

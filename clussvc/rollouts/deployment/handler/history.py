@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from clussvc.admin.document.layout import PARAMETERS
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.deployments import APPLIED, RUNNING, SUCCEEDED, Revision
 from clussvc.model.user_input.file_digests import with_digests
 from clussvc.nlb.balancers import has_balancer

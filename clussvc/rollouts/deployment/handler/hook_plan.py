@@ -8,8 +8,10 @@ from dataclasses import replace
 from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.groups.preparations import is_program
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.hooks import Hook
 from clussvc.model.user_input import program_hooks
 from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, RELEASE_COMMAND, has_command, release_digest

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.typed_queries import NoAnswer
 from clussvc.groups.planning.rolling_restart import checks_to_restart, farms_in_front_of, needs_restart
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost, RolloutMark
 from clussvc.model.states import ResourceState

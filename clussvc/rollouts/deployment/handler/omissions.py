@@ -18,7 +18,8 @@ from clussvc.admin.document.layout import (
     resource_entries,
 )
 from clussvc.api.support.deployments import GroupPlan
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.rollouts.deployment.handler import revisions
 from clussvc.state.resources.known_types import type_of
 

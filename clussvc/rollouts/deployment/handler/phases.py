@@ -19,9 +19,10 @@ from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import UnprivilegedAccess, redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.api.support.deployments import GroupPlan, Source
-from clussvc.model.config import Config, Group
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Group
 from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision
 from clussvc.model.states import ResourceState

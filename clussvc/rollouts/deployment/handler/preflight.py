@@ -11,8 +11,9 @@ from clussvc.admin.checks.restarts import without_own_claims
 from clussvc.admin.typed_queries import NoAnswer
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.groups.providers import readiness_values
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.failures import naming_node
 from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion, ProposedResource

@@ -11,7 +11,8 @@ from typing import Final
 
 from clussvc.admin.document import BadDocument
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, Plain, resource_entries
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.suggestions import command
 from clussvc.nlb.balancers import has_balancer, rules_following
 from clussvc.nlb.config.port_rule import parse_rule

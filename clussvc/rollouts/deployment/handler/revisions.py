@@ -12,8 +12,10 @@ from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, WISH, Plain
 from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.api.requests import encoded
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.records import ValueChange
 from clussvc.model.resources.dependency_expression import format_expression, parse_expression

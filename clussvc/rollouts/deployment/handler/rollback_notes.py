@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clussvc.admin.document.layout import PARAMETERS
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.security.secrets import embedded_secrets
 from clussvc.model.suggestions import command

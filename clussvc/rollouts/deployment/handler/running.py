@@ -6,8 +6,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from clussvc.admin.document.layout import PARAMETERS
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import with_files

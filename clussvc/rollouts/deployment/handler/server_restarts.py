@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.config_checks import check_on
-from clussvc.model.config import Group
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.groups import Group
 from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.state.instances import primary_resource_of
 

@@ -18,7 +18,9 @@ from clussvc.admin.document.layout import ENABLED, PARAMETERS, RESOURCES, WISH, 
 from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.api.requests import Change
 from clussvc.api.support.deployments import GroupPlan, Source
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.deployments import Revision, in_effect
 from clussvc.model.suggestions import command
 from clussvc.nlb.balancers import has_balancer

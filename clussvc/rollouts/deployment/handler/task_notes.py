@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.groups.impact.task_runs import running_tasks, stop_caution
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.state.constraints.dependencies import firm_providers
 from clussvc.state.resources.dependency import blocked_by
 from clussvc.state.resources.known_types import type_of

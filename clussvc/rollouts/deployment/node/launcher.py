@@ -17,10 +17,11 @@ from typing import Any, Final
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.preparations import Preparation
 from clussvc.groups.providers import absent_paths, providers_of
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceSpec, secret_names_entry
+from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.hooks import CommandState
 from clussvc.model.user_input.program_hooks import IMAGE, PREPARE_COMMAND, has_command, timeout_of
 from clussvc.rollouts.deployment.handler.command_queries import COMMAND, CommandOrder, CommandQuestion, lease_s

@@ -8,8 +8,8 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import INSTANCE_SIGN
 from clussvc.monitor.logs.collector import FREE_BYTES_MIN
 from clussvc.monitor.logs.resource_log import BURST_BYTES, ResourceLog
 from clussvc.monitor.logs.secret_filter import SecretFilter

@@ -19,8 +19,9 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import INSTANCE_SIGN
+from clussvc.model.objects.resources import Resource
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
 from clussvc.model.user_input.text import readable
 from clussvc.monitor.logs.store import StoredLog, resource_of, store_directory

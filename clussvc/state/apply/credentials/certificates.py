@@ -13,8 +13,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Certificate, Config
+from clussvc.model.config import Config
 from clussvc.model.messages import Suggestion
+from clussvc.model.objects.credentials import Certificate
 from clussvc.model.reports import Severity, bad_argument, credential_limit_reached, limit_reached
 from clussvc.state.result import Accepted, Result, event_records
 from clussvc.state.updates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys

@@ -10,10 +10,12 @@ from __future__ import annotations
 import ipaddress
 from dataclasses import replace
 
-from clussvc.model.config import PING_TARGETS, Config, Interface, Network, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import NetworkId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.networks import PING_TARGETS, Interface, Network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, bad_argument, bad_property, network_not_found, stale

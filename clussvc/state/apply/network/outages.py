@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.model.config import Config, Network
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.networks import Network
 from clussvc.model.outages.network import CUT_OFF, ONE_PEER, PINGS_WORK, RECONNECTED, UNLOCATED, with_delay
 from clussvc.model.records import Record
 from clussvc.model.states import InterfaceState

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.interruptions import (
     INTERRUPTIONS_MAX,
     SERIES_GAP_MS,

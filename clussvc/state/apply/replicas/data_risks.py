@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.resources.clone_state import newest_attribute

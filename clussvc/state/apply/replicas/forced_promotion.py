@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Node, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Severity, bad_argument
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState

@@ -13,7 +13,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.resources.traits import Capability
 from clussvc.state.apply.replicas.forced_promotion import uses_scores

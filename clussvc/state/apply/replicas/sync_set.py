@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
+from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, Severity, bad_argument, stale
 from clussvc.model.resources.replicas import NOT_CAUGHT_UP, WalHistory
 from clussvc.model.resources.traits import Capability

@@ -10,7 +10,8 @@ from clussvc.admin.handlers.support.evidence import EvidenceCollector
 from clussvc.consensus.database import tables
 from clussvc.consensus.database.store import SqliteConfigStore
 from clussvc.diagnostics.history.states import recorded_states
-from clussvc.model.config import Group, Resource
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.records import GAP, HistoryEntry, Record, ValueChange
 from clussvc.model.states import ResourceState
 from clussvc.service.known_secrets import KnownSecrets

@@ -20,9 +20,15 @@ from sqlalchemy import Engine, Table, event
 
 from clussvc.consensus.database import tables
 from clussvc.consensus.database.store import DatabaseFull, SqliteConfigStore
-from clussvc.model.config import Config, FailoverRequest, FenceDevice, Group, JoinToken, Move, Network, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId, ResourceId
+from clussvc.model.objects.credentials import JoinToken
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import FailoverRequest, Group, Move
+from clussvc.model.objects.networks import Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
 from clussvc.model.reports import Report

@@ -7,22 +7,15 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from clussvc.model.config import (
-    Checkpoint,
-    Config,
-    FailoverRequest,
-    FenceDevice,
-    Group,
-    Interface,
-    JoinToken,
-    Move,
-    Network,
-    Node,
-    ReloadFailure,
-    Resource,
-)
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.credentials import JoinToken
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.groups import FailoverRequest, Group, Move
+from clussvc.model.objects.networks import Interface, Network
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Checkpoint, ReloadFailure, Resource
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueChange

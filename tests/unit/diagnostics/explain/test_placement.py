@@ -9,8 +9,9 @@ import pytest
 from clussvc.api.results.explanations import Explanation
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.groups.reporting.what_if import ResourceFails, simulate
-from clussvc.model.config import Config, FailoverRequest, Move
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import FailoverRequest, Move
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 from clussvc.state.instances import with_instances

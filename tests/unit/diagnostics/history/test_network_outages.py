@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
-from clussvc.model.config import Interface
+from clussvc.model.objects.networks import Interface
 from clussvc.model.outages.network import CUT_OFF, ONE_PEER, RECONNECTED, with_delay
 from clussvc.quorum.membership.interface_reports import InterfaceReporter
 from clussvc.state.nodes.connectivity import LinkStatus

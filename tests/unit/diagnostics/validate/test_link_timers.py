@@ -5,8 +5,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
-from clussvc.model.config import Config, Node, default_network
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.networks import default_network
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing
 from tests.unit.groups.samples import BUILT_IN_TYPES

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.validate.timing_findings import timing_findings
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing, parse_profile
 from clussvc.quorum.membership.adaptive.stalls import tolerated_pause_ms

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from clussvc.groups.owner.group_changes import update_groups
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.objects.resources import Resource
 from clussvc.state.updates import DeleteGroup, DeleteResource, OfflineGroup
 from tests.simulation.world import World
 

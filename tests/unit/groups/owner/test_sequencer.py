@@ -14,9 +14,10 @@ from hypothesis import strategies as st
 from clussvc.groups.owner.sequencer import Sequencer, Step
 from clussvc.groups.resources.restart_policy import RestartBackoff
 from clussvc.groups.resources.state_machine import TERMINATE_RETRY_MS
-from clussvc.model.config import FailoverRequest, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline
+from clussvc.model.objects.groups import FailoverRequest, Group, Move
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.resources.catalogue import built_in_type
 

@@ -6,8 +6,8 @@ import pytest
 
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.owned_groups import OwnedGroups
-from clussvc.model.config import Move
 from clussvc.model.monitor_messages import BringOnline, ResourceReported
+from clussvc.model.objects.groups import Move
 from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.groups.samples import N1, N2, cluster, group, resource
 

@@ -8,9 +8,12 @@ from clussvc.diagnostics.status.overview import overview
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import begin_suspension
 from clussvc.groups.resources.state_machine import LocalResource
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import EverythingTerminated, ResourceReported
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView
 from tests.unit.groups.samples import BUILT_IN_TYPES

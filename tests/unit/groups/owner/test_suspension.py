@@ -3,7 +3,8 @@
 from dataclasses import replace
 
 from clussvc.groups.owner.suspension import suspension_limit_ms
-from clussvc.model.config import Group, Resource
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
 from tests.unit.groups.owner.test_suspended_groups import CONFIG, ONLINE, with_sql
 

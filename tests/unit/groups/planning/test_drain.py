@@ -8,8 +8,8 @@ from dataclasses import replace
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.progress import Operation, Stage, of_node
-from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.ids import RequestId
+from clussvc.model.objects.groups import PARALLEL_TYPE
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.entry import apply
 from clussvc.state.instances import with_instances

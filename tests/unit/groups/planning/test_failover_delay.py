@@ -5,8 +5,10 @@ from dataclasses import replace
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.status import group_summary
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Node
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group
+from clussvc.model.objects.nodes import Node
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 NODE = {"addresses": ("192.0.2.1",), "port": 1, "up": True, "voter": True, "joining": False}

@@ -15,8 +15,9 @@ from clussvc.groups.planning.failover_policy import (
     next_opening_ms,
 )
 from clussvc.groups.planning.hosting import Hosting
-from clussvc.model.config import Config, Move, failback_window_open, failovers_in_period
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Move, failback_window_open, failovers_in_period
 from clussvc.model.states import MoveCause
 from tests.unit.groups.samples import N1, N2, NOW_MS, SQL, cluster, group, node, resource
 

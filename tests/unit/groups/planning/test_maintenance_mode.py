@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.diagnostics.resilience import tolerates_failure
 from clussvc.groups.planning.planner import plan
-from clussvc.model.config import FailoverRequest
+from clussvc.model.objects.groups import FailoverRequest
 from clussvc.model.states import MoveCause
 from clussvc.state.updates import ConfirmNodeDown, DenyFailover, MoveGroup, SetMaintenanceMode
 from tests.unit.groups.planning.test_drain import CLUSTER, made

@@ -9,9 +9,11 @@ import pytest
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.handlers.base import Refused
 from clussvc.groups.planning.drain import drain, resume
-from clussvc.model.config import PARALLEL_TYPE, Config, Move, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
+from clussvc.model.objects.groups import PARALLEL_TYPE, Move
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.balancers import unready_reason

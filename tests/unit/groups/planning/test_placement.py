@@ -8,8 +8,9 @@ import pytest
 
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import Choice, choose_target, node_list, rejection
-from clussvc.model.config import Config, Move
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.objects.groups import Move
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.states import MoveCause
 from tests.unit.groups.samples import N1, N2, N3, N4, SQL, WEB, cluster, group, node, resource

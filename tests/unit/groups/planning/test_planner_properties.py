@@ -12,8 +12,12 @@ from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import PlannedUpdate, plan
-from clussvc.model.config import Config, FailoverRequest, Group, Interface, Move, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.objects.groups import FailoverRequest, Group, Move
+from clussvc.model.objects.networks import Interface
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.entry import apply
 from clussvc.state.updates import (

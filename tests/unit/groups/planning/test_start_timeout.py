@@ -7,8 +7,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.planning.start_timeout import POLL_MS, START_TIMEOUT_MS, StartTimeouts, move_unstarted
-from clussvc.model.config import Config, Move
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import Move
 from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.groups.samples import N2, N3, NOW_MS, SQL, cluster, group, node, resource
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.groups.planning.planner import Plan, plan
-from clussvc.model.config import Config, Move
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.groups import Move
 from clussvc.model.states import MoveCause
 from clussvc.state.updates import AssignGroup, MoveGroup
 from tests.unit.groups.samples import N1, N2, N3, SQL, cluster, group, node, resource

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.model.config import Node
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.nodes import Node
 from clussvc.model.states import NodePhase
 from clussvc.quorum.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Trigger
 

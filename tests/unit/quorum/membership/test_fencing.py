@@ -6,9 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.fence_devices import FenceDevice
+from clussvc.model.objects.nodes import Node
 from clussvc.model.settings import LAN
 from clussvc.model.states import NodePhase
 from clussvc.quorum.membership.failure_quorum import FailureQuorum

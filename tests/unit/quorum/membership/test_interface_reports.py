@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.model.config import Config, Interface
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.objects.networks import Interface
 from clussvc.model.settings import WAN
 from clussvc.quorum.membership.interface_reports import CHECK_INTERVAL_MS, SETTLE_MS, InterfaceReporter
 from clussvc.state.nodes.connectivity import LinkStatus

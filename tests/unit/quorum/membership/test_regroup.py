@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
+from clussvc.model.objects.nodes import Node
 from clussvc.model.quorum import Quorum, slowest_silence_ms
 from clussvc.model.settings import LAN, SELF_FENCE_MS
 from clussvc.model.states import NodePhase

@@ -2,8 +2,9 @@
 
 import pytest
 
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import LAN
 from clussvc.quorum.membership.self_fencing import watchdog_timeout_s

@@ -7,8 +7,11 @@ import pytest
 from clussvc.diagnostics.prediction import expected_outages
 from clussvc.diagnostics.rules.recovery_problems import recovery_problems, wait_findings
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
 from clussvc.model.sentences.replay_backlog import describe_backlog

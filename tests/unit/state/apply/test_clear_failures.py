@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Group
+from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause
 from clussvc.state.updates import (
     ClearFailures,

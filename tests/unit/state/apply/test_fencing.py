@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from clussvc.model.config import FenceDevice
 from clussvc.model.ids import FenceDeviceId, NodeId
+from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.settings import FENCE_DEVICES_MAX
 from clussvc.state.updates import (
     ClearQuarantine,

@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Certificate, Config
+from clussvc.model.config import Config
+from clussvc.model.objects.credentials import Certificate
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.state.apply.credentials import certificates
 from clussvc.state.apply.credentials.api_tokens import API_TOKENS_MAX

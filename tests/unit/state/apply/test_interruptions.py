@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from clussvc.groups.stability import expired_series, unstable_nodes
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config
+from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.interruptions import INTERRUPTIONS_MAX, SERIES_GAP_MS, Interruption, InterruptionKind
 from clussvc.model.reports import Report
 from clussvc.state.apply.outages.interruptions import clear_interruptions, report_interruption

@@ -13,9 +13,10 @@ from dataclasses import replace
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from clussvc.model.config import PING_TARGETS, Config, Interface
+from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.objects.networks import PING_TARGETS, Interface
 from clussvc.model.operations import Lock, Operation, Progress
 from clussvc.model.outages.interruptions import Interruption
 from clussvc.model.quorum import Quorum, QuorumKind

@@ -4,8 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.nodes import Node
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.plugin.replication.leadership import Leadership
 from clussvc.state.replication.exclusions import exclusions

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.model.config import Resource
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.state.resources.group_state import group_state
 

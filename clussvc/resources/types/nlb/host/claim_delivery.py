@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc.admin.access import ClusterAccess
-from clussvc.model.config import Node
+from clussvc.model.objects.nodes import Node
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.system.timed_queue import TimedQueue
 

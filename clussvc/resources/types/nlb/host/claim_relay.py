@@ -16,10 +16,10 @@ import structlog
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.diagnostics.observed import is_current
-from clussvc.model.config import Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX, WARNINGS_MAX
+from clussvc.model.objects.nodes import Node
 from clussvc.nlb.host_warnings import HEARTBEATS, is_host_warning
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.resources.types.nlb.host.claim_delivery import TOPIC, deliver_claim, verdict_in

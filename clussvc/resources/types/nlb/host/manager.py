@@ -26,10 +26,11 @@ from clussvc.api.engine.typed_state import from_json, to_json
 from clussvc.diagnostics.observed import is_current
 from clussvc.groups.autonomy.farms import admitted_nodes, is_autonomous_farm
 from clussvc.groups.autonomy.observation import with_held_instances, without_silent_nodes
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import (

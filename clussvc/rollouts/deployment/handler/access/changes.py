@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from clussvc.admin.checks.deploy_tokens import Avoidable
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.cluster_address import ADDRESS_RESOURCE, NAME_RESOURCE
 from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler.access import allow_list, programs

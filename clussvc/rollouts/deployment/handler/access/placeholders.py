@@ -8,7 +8,9 @@ from dataclasses import replace
 
 from clussvc.admin.document.layout import PARAMETERS
 from clussvc.api.support.deployments import Source
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config
+from clussvc.model.objects.groups import Group
+from clussvc.model.objects.resources import Resource
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests, with_files
 from clussvc.rollouts.deployment.handler import revisions
 from clussvc.state.secret_values import wholly_secret, with_placeholder_secrets, with_placeholders

@@ -12,8 +12,8 @@ from pathlib import PurePath
 from typing import Final
 
 from clussvc.admin.checks.deploy_tokens import Avoidable
-from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.objects.resources import Resource
 from clussvc.model.user_input.config_files import ConfigFile, files_in
 from clussvc.model.user_input.program_values import (
     DEFAULT_MODES,

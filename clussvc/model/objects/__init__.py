@@ -1,0 +1,4 @@
+"""The objects in the configuration.
+
+Field names and enum values are part of the stored format and cannot be renamed.
+"""
