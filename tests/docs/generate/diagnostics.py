@@ -15,7 +15,7 @@ from clussvc.admin.packages.discovery import has_part
 from clussvc.diagnostics import problem_codes
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.model.service_log import event_names
-from clussvc.resources.manifests import BUILT_IN
+from clussvc.resources.manifests import BUILT_IN, PACKAGES
 from tests.cli.fake_access import FakeAccess
 from tests.docs.generate.markdown import code, from_help, table
 from tests.docs.pages import ROOT
@@ -40,6 +40,7 @@ def _all_families() -> Iterator[Metric]:
     assessment = Assessment(config, view, 0)
     yield from families(
         MetricsInput(
+            packages=PACKAGES,
             config=config, view=view, assessment=assessment, certificates={}, losses={}, tally=EventCounts(access)
         )
     )
