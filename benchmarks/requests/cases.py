@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.api.requests import QueryType, plain
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import POLL, REQUEST
-from clussvc.model.properties import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.manifests import PACKAGES

@@ -22,7 +22,9 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import PropertyDef, as_number, find_property, kind_of
+from clussvc.model.properties.common import PropertyDef, find_property
+from clussvc.model.properties.conversion import as_number
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration
 from clussvc.model.security.access_lists import SECURITY, edited

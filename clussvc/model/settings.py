@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.properties.constants import LEASE_MS_RANGE
 
 SELF_FENCE_MS = 10
 """The time allowed for a machine to stop when it self-fences at the end of its release budget (rule R4)."""
@@ -145,7 +146,6 @@ AUTO_BUDGET_MS_MIN = 150
 short fences a machine.
 """
 
-LEASE_MS_RANGE = (100, 60_000)
 DISK_LEASE_MS_MAX = 20_000
 PROFILE_CHOICES = (
     f"auto, {', '.join(PROFILES)}, or a lease from {LEASE_MS_RANGE[0]}ms to {LEASE_MS_RANGE[1] // 1_000}s "
@@ -258,15 +258,12 @@ FAILOVER_HISTORY_MAX = 256
 """The number of failovers of one group that are kept for FailoverThreshold."""
 
 GROUPS_MAX = 2_000
-INSTANCES_MAX = 64
-"""The maximum number of instances of a parallel group: one for each node of the largest cluster."""
 RESOURCES_MAX = 8_000
 JOIN_TOKENS_MAX = 64
 RESOURCE_TYPES_MAX = 500
 TYPE_PROPERTIES_MAX = 256
 """The maximum number of private properties that one resource type may declare."""
 FENCE_DEVICES_MAX = 256
-QUARANTINE_THRESHOLD_MAX = 100
 PROPERTY_BYTES_MAX = 65_536
 FILES_BYTES_MAX = 262_144
 """The content of all configuration files of a resource. A change of them must fit into one log entry."""

@@ -14,7 +14,8 @@ from clussvc.model.hot_values import replace
 from clussvc.model.index import changed_keys
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.programs.task_runs import RUNS
-from clussvc.model.properties import PROPERTIES, display_value
+from clussvc.model.properties.common import PROPERTIES
+from clussvc.model.properties.conversion import display_value
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import MASK, masked_value

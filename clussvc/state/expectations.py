@@ -10,7 +10,7 @@ from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import common_values
+from clussvc.model.properties.reading import common_values
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.resource_type import RegisteredType

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from clussvc.model.config import Config
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
-from clussvc.model.properties import later_fields
+from clussvc.model.properties.common import later_fields
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.tags import find_tag, is_tag, tag_of
 from clussvc.state.updates import Batch, CreateCluster, RegisterType, SetLevel, Update

@@ -27,10 +27,11 @@ from clussvc.model.ids import NAME_LENGTH_MAX, GroupId, NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group, Move
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import inherited_fields
+from clussvc.model.properties.common import inherited_fields
+from clussvc.model.properties.constants import INSTANCES_MAX
 from clussvc.model.records import Record
 from clussvc.model.reports import Report
-from clussvc.model.settings import GROUPS_MAX, INSTANCES_MAX, RESOURCES_MAX
+from clussvc.model.settings import GROUPS_MAX, RESOURCES_MAX
 from clussvc.model.states import MoveCause
 from clussvc.state.refusals import instance_read_only, name_reserved_for_instance, too_long_for_instances
 from clussvc.state.resources.known_types import find_type, is_type_missing

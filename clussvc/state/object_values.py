@@ -16,7 +16,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import common_values
+from clussvc.model.properties.reading import common_values
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.resource_type import RegisteredType

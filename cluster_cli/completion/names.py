@@ -69,7 +69,7 @@ class Names:
 
     def common_properties(self, kind: str, *, writable: bool = True) -> list[str]:
         """Return the names of the common properties of a kind of object."""
-        from clussvc.model.properties import PROPERTIES
+        from clussvc.model.properties.common import PROPERTIES
 
         return [each.name for each in PROPERTIES.get(kind, ()) if not (writable and each.read_only)]
 

@@ -13,10 +13,11 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final, Literal
 
 from clussvc import api
-from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
+from clussvc.model.properties.common import PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS, split_entry
+from clussvc.model.user_input.units import DWORD_MAX
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import Session
 from clussvc.resources.manifests import PACKAGES

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Shown
-from clussvc.model.properties import PROPERTIES, find_property
+from clussvc.model.properties.common import PROPERTIES, find_property
 from clussvc.model.security.mask import MASK
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.session import Session

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.aliases import resolve_alias
-from clussvc.model.properties import find_property
+from clussvc.model.properties.common import find_property
 from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.plugin.commands import templates
 from clussvc.resources.catalogue import built_in_declarations

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.model import ids, settings
-from clussvc.model.properties import PRIVATE_PROPERTIES_MAX
+from clussvc.model.properties.changes import PRIVATE_PROPERTIES_MAX
+from clussvc.model.properties.constants import INSTANCES_MAX
 from clussvc.model.resources.conditions import Condition
 from cluster_cli.main import exit_code
 from tests import syntax_trees
@@ -72,7 +73,7 @@ def test_limits_match_the_program() -> None:
         "Nodes": ids.NODES_MAX,
         "Groups, including instances of parallel groups": settings.GROUPS_MAX,
         "Resources, including those of instances": settings.RESOURCES_MAX,
-        "Instances of a parallel group": settings.INSTANCES_MAX,
+        "Instances of a parallel group": INSTANCES_MAX,
         "Resource types": settings.RESOURCE_TYPES_MAX,
         "Fence devices": settings.FENCE_DEVICES_MAX,
         "Private properties per object": PRIVATE_PROPERTIES_MAX,

@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.properties import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from clussvc.model.resources.resource_type import for_level
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state import updates

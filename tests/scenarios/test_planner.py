@@ -34,11 +34,12 @@ from clussvc.groups.planning.planner import Plan, plan
 from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.objects.groups import FAILOVER_TYPE, PARALLEL_TYPE, Group
+from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network, default_network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.interruptions import Interruption, InterruptionKind
+from clussvc.model.properties.constants import FAILOVER_TYPE, PARALLEL_TYPE
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime

@@ -11,7 +11,7 @@ from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
-from clussvc.model.properties import find_property
+from clussvc.model.properties.common import find_property
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.view import LiveView
 from clussvc.model.win32 import Win32

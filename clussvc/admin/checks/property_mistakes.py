@@ -12,7 +12,9 @@ from clussvc.admin.checks.sites import site_refusal
 from clussvc.model.config import Config
 from clussvc.model.hot_values import replace
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import PROPERTIES, common_changes, kind_of, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.common import PROPERTIES
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.user_input.known_settings import PropertyOwner

@@ -10,7 +10,8 @@ from clussvc.model.config import Config
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
-from clussvc.model.properties import is_printable, kind_of
+from clussvc.model.properties.changes import is_printable
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.sites import SITE, nodes_in_site, private_site_of, site_names, site_of
 from clussvc.model.user_input.known_settings import PropertyOwner, SettingProblem

@@ -13,8 +13,9 @@ from typing import Final
 from clussvc.admin.document.layout import CLUSTER, EVERY_NODE, RESOURCES, BadDocument, Plain, checked
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.properties import DWORD_MAX, PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from clussvc.model.security.secrets import SECRET_PROPERTIES
+from clussvc.model.user_input.units import DWORD_MAX
 from clussvc.state.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.system.codec import to_plain
 

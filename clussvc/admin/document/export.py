@@ -22,7 +22,8 @@ from clussvc.admin.document.layout import (
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import find_property, kind_of
+from clussvc.model.properties.common import find_property
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, as_document, items_from_document
 from clussvc.state.object_values import (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, TYPE, BadDocument, Plain
-from clussvc.model.properties import find_property
+from clussvc.model.properties.common import find_property
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.state.object_values import (

@@ -41,7 +41,9 @@ from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
+from clussvc.model.properties.common import find_property
+from clussvc.model.properties.conversion import BadValue, convert
+from clussvc.model.properties.reading import common_values, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration

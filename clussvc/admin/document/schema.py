@@ -15,12 +15,12 @@ from clussvc.admin.values import DESIRED_STATES
 from clussvc.api.support.arguments import AMOUNTS
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config
-from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
+from clussvc.model.properties.common import PROPERTIES, PropertyDef
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
-from clussvc.model.user_input.units import FLAGS
+from clussvc.model.user_input.units import DWORD_MAX, FLAGS
 from clussvc.state import object_values
 from clussvc.state.resources.known_types import find_type, type_names
 from clussvc.system.codec import to_plain

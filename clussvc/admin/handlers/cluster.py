@@ -52,7 +52,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Flag, Listed
-from clussvc.model.properties import common_values
+from clussvc.model.properties.reading import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.cluster_address import cluster_hosts, parse_cluster_address

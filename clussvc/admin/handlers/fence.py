@@ -21,7 +21,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.fence_devices import FenceDevice
-from clussvc.model.properties import common_changes, kind_of
+from clussvc.model.properties.changes import common_changes
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import looks_secret
 from clussvc.state import updates

@@ -11,7 +11,8 @@ from clussvc.admin.handlers.support.properties import common_changes_of, common_
 from clussvc.admin.views import networks
 from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.objects.networks import PING_TARGETS, Network
+from clussvc.model.objects.networks import Network
+from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.state import updates
 from clussvc.state.updates import Update
 

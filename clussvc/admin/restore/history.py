@@ -27,7 +27,7 @@ from clussvc.admin.document.layout import (
 )
 from clussvc.api.requests import Change
 from clussvc.model.config import Config
-from clussvc.model.properties import find_property
+from clussvc.model.properties.common import find_property
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.resources.dependency_expression import format_expression, parse_expression
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES

@@ -19,7 +19,7 @@ from clussvc.model.config import Config
 from clussvc.model.messages import Listed, Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import find_property
+from clussvc.model.properties.common import find_property
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES

@@ -25,7 +25,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.outages.maintenance_mode import describe_all_maintenance
-from clussvc.model.properties import PropertyDef
+from clussvc.model.properties.common import PropertyDef
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Report

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from clussvc.groups.planning.constraints.damping import PERIOD_MS, recent_moves
 from clussvc.groups.planning.constraints.outlook import Outlook
-from clussvc.model.objects.groups import DEFAULT_PRIORITY, Group
+from clussvc.model.objects.groups import Group
+from clussvc.model.properties.constants import DEFAULT_PRIORITY
 from clussvc.state.constraints.capacity import CLASS_PREFIX, demand
 from clussvc.state.constraints.dependencies import dependents, providers
 

@@ -17,7 +17,7 @@ from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS
-from clussvc.model.properties import find_property
+from clussvc.model.properties.common import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
 from clussvc.model.sentences.events import (

@@ -8,7 +8,7 @@ from clussvc.diagnostics.snapshot import about_resource
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.problems import Level, Problem, Subject
-from clussvc.model.properties import kind_of
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.known_settings import PropertyOwner
 from clussvc.state.hooks.calls import Answer

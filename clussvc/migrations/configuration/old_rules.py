@@ -14,7 +14,7 @@ from clussvc.model import settings
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.objects.credentials import Certificate
-from clussvc.model.properties import private_changes
+from clussvc.model.properties.changes import private_changes
 from clussvc.model.reports import (
     Report,
     bad_argument,

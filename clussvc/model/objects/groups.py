@@ -7,20 +7,15 @@ from dataclasses import dataclass, field
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.properties.constants import DEFAULT_PRIORITY, FAILOVER_TYPE, PARALLEL_TYPE
 from clussvc.model.resources.deployments import Revision, RolloutMark
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.model.tags import tagged
 
-FAILOVER_TYPE = "failover"
-"""GroupType of a group that runs on one node."""
-PARALLEL_TYPE = "parallel"
-"""GroupType of a group that runs as instances on several nodes at once."""
 INSTANCE_SIGN = "#"
 """Separates the name (or id) of a parallel group or one of its resources from the instance number."""
 
-DEFAULT_PRIORITY = 2_000
-"""The priority that Windows Server Failover Clustering calls Medium."""
 
 AUTOMATIC_DELAY = -1
 """The stored value of ``FailoverDelay=auto``."""

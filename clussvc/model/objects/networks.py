@@ -7,10 +7,8 @@ from dataclasses import dataclass, field
 
 from clussvc.model.ids import NetworkId, NodeId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.model.tags import tagged
-
-PING_TARGETS = "PingTargets"
-"""The private network property that lists the addresses a node must be able to ping on that network."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

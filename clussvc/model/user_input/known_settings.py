@@ -13,11 +13,13 @@ from typing import Final, NamedTuple
 
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
-from clussvc.model.objects.networks import PING_TARGETS, Network
+from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.patching import settings as patching
-from clussvc.model.properties import find_property, kind_of
+from clussvc.model.properties.common import find_property
+from clussvc.model.properties.constants import PING_TARGETS
+from clussvc.model.properties.reading import kind_of
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
 from clussvc.model.user_input import channel_settings, notification
 from clussvc.model.user_input.spelling import closest_name

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.settings import CLOUD, FAST, LAN, LEASE_MS_RANGE, VM, WAN, Timing
+from clussvc.model.properties.constants import LEASE_MS_RANGE
+from clussvc.model.settings import CLOUD, FAST, LAN, VM, WAN, Timing
 from clussvc.state.nodes.lease_policy import MARGIN
 
 CANDIDATES = (FAST, LAN, VM, WAN, CLOUD)

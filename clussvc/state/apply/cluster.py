@@ -17,7 +17,8 @@ from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.patching.settings import SCHEDULE_SETTINGS
-from clussvc.model.properties import BadValue, common_changes, convert_profile, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.conversion import BadValue, convert_profile
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report, bad_argument, bad_property, limit_reached, object_exists, stale
 from clussvc.model.resources.starts import MEASURED_DELAY

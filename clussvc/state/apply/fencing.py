@@ -10,7 +10,7 @@ from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.nodes import Node
-from clussvc.model.properties import common_changes, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
 from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
 from clussvc.model.settings import FENCE_DEVICES_MAX
 from clussvc.state.checks.names import check_new_name

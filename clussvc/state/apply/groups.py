@@ -10,7 +10,9 @@ from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group, Move
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import GROUP_PROPERTIES, StoredValue, common_changes, display_value, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.common import GROUP_PROPERTIES
+from clussvc.model.properties.conversion import StoredValue, display_value
 from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,

@@ -16,7 +16,8 @@ from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group, Move
 from clussvc.model.objects.nodes import Node
-from clussvc.model.properties import common_changes, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.constants import QUARANTINE_THRESHOLD_MAX
 from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,
@@ -38,7 +39,6 @@ from clussvc.model.resources.node_attributes import (
     attributes_of,
 )
 from clussvc.model.sentences.events import is_heartbeat_timeout
-from clussvc.model.settings import QUARANTINE_THRESHOLD_MAX
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes
 from clussvc.model.states import MoveCause
 from clussvc.state.apply.fencing import end_pending_fence, without_fence_waits

@@ -8,7 +8,8 @@ from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.messages import Message
-from clussvc.model.properties import common_changes, common_values, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.reading import common_values
 from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,

@@ -12,7 +12,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import RUNS
-from clussvc.model.properties import common_changes, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
 from clussvc.model.reports import (
     Report,
     bad_argument,

@@ -15,7 +15,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import is_printable
+from clussvc.model.properties.changes import is_printable
 from clussvc.model.reports import Report, bad_name, object_exists
 
 NODE_NAME_LENGTH_MAX = 63

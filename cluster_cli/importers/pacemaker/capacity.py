@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from graphlib import CycleError, TopologicalSorter
 
-from clussvc.model.objects.groups import DEFAULT_PRIORITY
+from clussvc.model.properties.constants import DEFAULT_PRIORITY
 from cluster_cli.importers.pacemaker.cib import Cib
 from cluster_cli.importers.pacemaker.constraints import Constraints
 from cluster_cli.importers.pacemaker.plan import ImportedGroup, ImportPlan

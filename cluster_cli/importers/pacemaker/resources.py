@@ -9,8 +9,8 @@ import itertools
 from typing import Final, NamedTuple
 from xml.etree.ElementTree import Element
 
+from clussvc.model.properties.constants import INSTANCES_MAX
 from clussvc.model.resources.ocf_agents import INSTANCE, RUN_UNPROMOTED, agent_type, unsupported_reason
-from clussvc.model.settings import INSTANCES_MAX
 from cluster_cli.importers import OCF_TYPE
 from cluster_cli.importers.pacemaker.capacity import read_utilization
 from cluster_cli.importers.pacemaker.cib import INFINITY, Cib, flag, label, role_of, score_of

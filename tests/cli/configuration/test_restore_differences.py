@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc.admin.document import with_secrets
-from clussvc.model.properties import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from tests.cli.configuration import test_restore
 from tests.cli.configuration.test_restore import APPLICATION
 

@@ -8,10 +8,11 @@ from clussvc.admin.document.schema import KEYWORD_DOCS, schema_of
 from clussvc.admin.packages.discovery import directory_of
 from clussvc.model.aliases import ALIASES, display_name
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
+from clussvc.model.properties.common import PROPERTIES, PropertyDef
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration, stands_for
 from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
+from clussvc.model.user_input.units import DWORD_MAX
 from clussvc.plugin.commands import templates
 from clussvc.plugin.sdk.validation import suspension_summary
 from clussvc.resources.catalogue import built_in_declarations, installed_types

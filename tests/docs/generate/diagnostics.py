@@ -41,7 +41,12 @@ def _all_families() -> Iterator[Metric]:
     yield from families(
         MetricsInput(
             packages=PACKAGES,
-            config=config, view=view, assessment=assessment, certificates={}, losses={}, tally=EventCounts(access)
+            config=config,
+            view=view,
+            assessment=assessment,
+            certificates={},
+            losses={},
+            tally=EventCounts(access),
         )
     )
     for manifest in BUILT_IN:

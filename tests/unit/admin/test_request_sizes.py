@@ -27,7 +27,7 @@ from clussvc.api.support.sizes import (
     size_of,
 )
 from clussvc.model.errors import ClusterError
-from clussvc.model.properties import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from clussvc.model.settings import FILE_LIST_BYTES_MAX, PROPERTY_BYTES_MAX
 from clussvc.state.updates import CreateResource
 from tests.cli.fake_access import FakeAccess

@@ -66,8 +66,9 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
     TerminateResource,
 )
-from clussvc.model.objects.networks import PING_TARGETS, Interface
+from clussvc.model.objects.networks import Interface
 from clussvc.model.objects.nodes import Node
+from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.model.reports import bad_argument
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import MoveCause, NodePhase, ResourceState

@@ -43,15 +43,15 @@ def _lines(path, kind):
 
 def log_lines(tag_of, level):
     """The updates, the configuration, and the common properties that ``apply`` accepts at that level."""
-    from clussvc.model import properties
     from clussvc.model.config import Config
+    from clussvc.model.properties import common
     from clussvc.state.updates import Batch, Update
 
     found = set(lines_of("Config", Config))
     for cls in typing.get_args(Update):
         if cls is not Batch:
             found.update(lines_of(tag_of(cls), cls))
-    for kind, known in properties.PROPERTIES.items():
+    for kind, known in common.PROPERTIES.items():
         for each in known:
             if each.level <= level and not each.read_only:
                 accepted = f"{each.kind} {each.minimum}..{each.maximum} {[*each.also, *each.choices]}"

@@ -11,23 +11,14 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import (
-    DWORD_MAX,
-    PRIVATE_PROPERTIES_MAX,
-    PROPERTIES,
-    BadValue,
-    StoredValue,
-    as_number,
-    common_changes,
-    common_values,
-    convert,
-    display_value,
-    find_property,
-    private_changes,
-)
+from clussvc.model.properties.changes import PRIVATE_PROPERTIES_MAX, common_changes, private_changes
+from clussvc.model.properties.common import PROPERTIES, find_property
+from clussvc.model.properties.conversion import BadValue, StoredValue, as_number, convert, display_value
+from clussvc.model.properties.reading import common_values
 from clussvc.model.reports import Report
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import PROPERTY_BYTES_MAX, WAN, parse_profile
+from clussvc.model.user_input.units import DWORD_MAX
 
 CONFIG = Config(cluster=ClusterId("c"), name="CLUSTER", timing=parse_profile("auto"))
 NODE = Node(id=NodeId(1), name="n1", addresses=("192.0.2.1",), port=3343)

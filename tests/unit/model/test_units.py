@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.properties import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import pacemaker_durations, units
 from clussvc.resources.catalogue import built_in_declarations

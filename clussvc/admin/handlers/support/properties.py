@@ -16,7 +16,7 @@ from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.properties import common_values, kind_of
+from clussvc.model.properties.reading import common_values, kind_of
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.state.secret_values import Holder, shown_private
 

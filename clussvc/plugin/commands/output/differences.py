@@ -50,7 +50,7 @@ def _listed(kind: str, names: Sequence[str]) -> str:
 
 def _is_notable(kind: str, change: Mapping[str, Any]) -> bool:
     """Return whether a value of a new object is neither its name nor a default."""
-    from clussvc.model.properties import find_property  # This import takes a third of a preview's run time.
+    from clussvc.model.properties.common import find_property  # This import takes a third of a preview's run time.
 
     known = find_property(kind, change["name"])
     default = known.default if known is not None else ""

@@ -5,16 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.settings import (
-    CLOUD,
-    LAN,
-    LEASE_MS_RANGE,
-    VM,
-    WAN,
-    Timing,
-    base_timing,
-    timing_for_lease,
-)
+from clussvc.model.properties.constants import LEASE_MS_RANGE
+from clussvc.model.settings import CLOUD, LAN, VM, WAN, Timing, base_timing, timing_for_lease
 
 REPORT_PAUSE_MS: Final = 60_000
 """The time after a report in which only a stall of twice the length is reported."""

@@ -14,9 +14,10 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NetworkId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.objects.networks import PING_TARGETS, Interface, Network
+from clussvc.model.objects.networks import Interface, Network
 from clussvc.model.objects.nodes import Node
-from clussvc.model.properties import common_changes, private_changes
+from clussvc.model.properties.changes import common_changes, private_changes
+from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, bad_argument, bad_property, network_not_found, stale
 from clussvc.model.states import InterfaceState, NetworkState

@@ -1,6 +1,6 @@
 """The table of writable properties."""
 
-from clussvc.model.properties import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES
 from cluster_cli.commands import properties
 
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 
 from clussvc.groups.tracked_addresses import tracked_addresses
-from clussvc.model.objects.groups import PARALLEL_TYPE
+from clussvc.model.properties.constants import PARALLEL_TYPE
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.types.network.ipv6_address import IPv6Address

@@ -9,7 +9,7 @@ from clussvc.groups.planning.drain import drain, resume
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.progress import Operation, Stage, of_node
 from clussvc.model.ids import RequestId
-from clussvc.model.objects.groups import PARALLEL_TYPE
+from clussvc.model.properties.constants import PARALLEL_TYPE
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.entry import apply
 from clussvc.state.instances import with_instances

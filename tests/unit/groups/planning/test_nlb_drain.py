@@ -12,8 +12,9 @@ from clussvc.groups.planning.drain import drain, resume
 from clussvc.model.config import Config
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
-from clussvc.model.objects.groups import PARALLEL_TYPE, Move
+from clussvc.model.objects.groups import Move
 from clussvc.model.objects.resources import Resource
+from clussvc.model.properties.constants import PARALLEL_TYPE
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.balancers import unready_reason

@@ -16,9 +16,10 @@ from hypothesis import strategies as st
 from clussvc.model.config import Config
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.objects.networks import PING_TARGETS, Interface
+from clussvc.model.objects.networks import Interface
 from clussvc.model.operations import Lock, Operation, Progress
 from clussvc.model.outages.interruptions import Interruption
+from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report

@@ -9,7 +9,8 @@ import pytest
 
 from clussvc.model.config import Config
 from clussvc.model.ids import NetworkId, NodeId
-from clussvc.model.objects.networks import PING_TARGETS, Interface, Network
+from clussvc.model.objects.networks import Interface, Network
+from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.state.apply.entry import Applied
 from clussvc.state.apply.network.networks import PING_TARGETS_MAX
 from clussvc.state.updates import (

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.properties import PROPERTIES, common_values
+from clussvc.model.properties.common import PROPERTIES
+from clussvc.model.properties.reading import common_values
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.constraints.dependencies import REFERENCE_PROPERTIES

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.ids import NODE_ID_MAX, NodeId
-from clussvc.model.properties import NODE_PROPERTIES
+from clussvc.model.properties.common import NODE_PROPERTIES
 from clussvc.quorum.membership.regroup import next_eviction
 from clussvc.state.result import with_groups, with_node, with_resources
 from clussvc.state.updates import ConfirmNodeDown, EvictNode, NodeUp

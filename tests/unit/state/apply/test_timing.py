@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.model.properties.constants import LEASE_MS_RANGE
 from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
-from clussvc.model.settings import LEASE_MS_RANGE, timing_for_lease
+from clussvc.model.settings import timing_for_lease
 from clussvc.state.apply.cluster import set_cluster_properties
 from clussvc.state.nodes.lease_policy import lease_floor
 from clussvc.state.object_values import values_of

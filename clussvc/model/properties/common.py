@@ -1,52 +1,28 @@
-"""Common properties of every kind of object: names, kinds, defaults, ranges and storage.
+"""The declarations of the common properties of every kind of object.
 
 Administrators use the names that MSCS published (``FailoverThreshold``), and the configuration stores the values in its
 own fields (``failover_threshold``). The tables below are the only mapping between the two. Validation in ``apply``,
 listings, exports, the inheritance by instances and the stored format are all derived from them.
-
-DWORDs need care. MSCS shows -1 as 4294967295 (0xffffffff) and uses it for "unset", "never" or "no window". Both
-spellings are accepted as input, and 4294967295 is displayed. The field holds the value natural to its type: None for an
-unset interval, -1 for no window.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from clussvc.model.config import Config
-from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.objects.fence_devices import FenceDevice
-from clussvc.model.objects.groups import AUTOMATIC_DELAY, DEFAULT_PRIORITY, FAILOVER_TYPE, PARALLEL_TYPE, Group
-from clussvc.model.objects.networks import Network
-from clussvc.model.objects.nodes import Node
-from clussvc.model.objects.resources import Resource
-from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
-from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
-from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.security.secrets import SECRET_PROPERTIES
-from clussvc.model.settings import (
-    FILE_LIST_BYTES_MAX,
+from clussvc.model.properties.constants import (
+    DEFAULT_PRIORITY,
+    FAILOVER_TYPE,
     INSTANCES_MAX,
     LEASE_MS_RANGE,
-    PROFILE_CHOICES,
-    PROPERTY_BYTES_MAX,
+    PARALLEL_TYPE,
     QUARANTINE_THRESHOLD_MAX,
-    Timing,
-    parse_profile,
 )
-from clussvc.model.user_input import units
-from clussvc.model.user_input.programs import FILE_LISTS
-
-DWORD_MAX = 2**32 - 1
-ULONG_MAX = 2**64 - 1
-PRIVATE_PROPERTIES_MAX = 256
-"""The maximum number of private properties of one object."""
-PROPERTY_NAME_LENGTH_MAX = 255
+from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
+from clussvc.model.security.secrets import SECRET_PROPERTIES
+from clussvc.model.user_input.units import DWORD_MAX
 
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
@@ -55,13 +31,6 @@ StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile",
 """How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, as seconds with -1 for
 ``auto`` and -2 for ``measured``, as a Timing, as one of the strings ``0``, ``1`` and ``auto``, or as absolute paths.
 """
-
-StoredValue = int | bool | str | tuple[str, ...] | Timing | None
-"""The value of a common property as the configuration stores it."""
-
-_UNIT_NAMES = {"ms": " milliseconds", "s": " seconds", "min": " minutes", "h": " hours"}
-_FLAG_WORDS = dict.fromkeys(("0", "no", "false", "off"), "0") | dict.fromkeys(("1", "yes", "true", "on"), "1")
-_NUMBER = re.compile(r"[+-]?(?:0[xX][0-9a-fA-F]{1,16}|[0-9]{1,20})")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,13 +58,6 @@ class PropertyDef:
     inherited: bool = True
     """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
     doc: str = ""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BadValue:
-    """Why a value is invalid, as a clause that ends a sentence."""
-
-    reason: str
 
 
 def _flag(
@@ -670,239 +632,3 @@ def inherited_fields(kind: str) -> tuple[str, ...]:
 def later_fields(kind: str) -> tuple[str, ...]:
     """Return the fields of the common properties that were introduced after LEVEL_MIN."""
     return tuple(each.attribute for each in PROPERTIES[kind] if each.level)
-
-
-def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
-    """Convert ``value`` to its stored form, or return why it is invalid.
-
-    A number may be given as decimal or 0x text, and -1 equals 4294967295. A single string is accepted as a list of one.
-    """
-    if definition.kind == "D":
-        return _convert_number(definition, value)
-    if definition.form == "delay":
-        return _convert_delay(definition, value)
-    if definition.form == "auto-flag":
-        value = _FLAG_WORDS.get(str(value).strip().lower(), value)
-    if definition.kind == "M":
-        values = (value,) if isinstance(value, str) and value else value
-        if values == "":
-            return ()
-        if not isinstance(values, tuple) or not all(isinstance(item, str) for item in values):
-            return BadValue(reason=Message("{value!r} is not a list of strings", "not-list-strings", value=value))
-        for path in values if definition.form == "paths" else ():
-            if not path.startswith("/") or min(path) < " ":
-                return BadValue(reason=f"{path!r} is not an absolute path")
-        return values if _bytes_of(values) <= PROPERTY_BYTES_MAX else _too_long()
-    if not isinstance(value, str):
-        return BadValue(reason=Message("{value!r} is not a string", "not-string", value=value))
-    if _bytes_of(value) > PROPERTY_BYTES_MAX:
-        return _too_long()
-    if definition.form == "profile":
-        return convert_profile(value)
-    if definition.choices:
-        chosen = value.strip().lower()
-        return (
-            chosen
-            if chosen in definition.choices
-            else BadValue(
-                reason=Message(
-                    "{value!r} is not one of {choices}", "not-a-choice", value=value, choices=Listed(definition.choices)
-                )
-            )
-        )
-    return value
-
-
-def convert_profile(value: str) -> Timing | BadValue:
-    """Return the timing for a value of TimingProfile, or why the value is invalid."""
-    return parse_profile(value) or BadValue(
-        reason=Message("{value!r} is not one of {choices}", "not-a-choice", value=value, choices=PROFILE_CHOICES)
-    )
-
-
-def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
-    number = as_number(value)
-    if number is None:
-        return BadValue(reason=f"{value!r} is not a number such as 10 or 0xa")
-    if not -(2**31) <= number <= DWORD_MAX:
-        return BadValue(reason=f"{number} does not fit into 32 bits")
-    if definition.form == "signed":
-        number = number - 2**32 if number >= 2**31 else number
-    elif number < -1:
-        return _outside_range(definition, number)
-    else:
-        number %= 2**32
-    if definition.form == "optional" and number == DWORD_MAX:
-        return None
-    if not definition.minimum <= number <= definition.maximum and number not in definition.also:
-        return _outside_range(definition, number)
-    return bool(number) if definition.form == "flag" else number
-
-
-def _outside_range(definition: PropertyDef, number: int) -> BadValue:
-    unit = _UNIT_NAMES.get(units.COMMON.get(definition.name.casefold(), units.PLAIN).unit, "")
-    allowed = _range_of(definition)
-    return BadValue(
-        reason=Message(
-            "{number} is outside {allowed}{unit}", "outside-range", number=number, allowed=allowed, unit=unit
-        )
-    )
-
-
-def _convert_delay(definition: PropertyDef, value: PropertyValue) -> int | BadValue:
-    word = value.strip().lower() if isinstance(value, str) else ""
-    if word == "auto":
-        return AUTOMATIC_DELAY
-    if word == "measured":
-        return MEASURED_DELAY
-    seconds = as_number(value.strip().removesuffix("s") if isinstance(value, str) else value)
-    if seconds is None or not 0 <= seconds <= definition.maximum:
-        return BadValue(
-            reason=f"{value!r} is not measured, auto or a whole number of seconds from 0..{definition.maximum}"
-        )
-    return seconds
-
-
-def as_number(value: PropertyValue) -> int | None:
-    """Return the number given as an int or as decimal or 0x text, or None if the value is not a number."""
-    if isinstance(value, int):
-        return int(value)
-    if not isinstance(value, str) or not _NUMBER.fullmatch(value.strip()):
-        return None
-    text = value.strip().lower()
-    return int(text, 16) if "x" in text else int(text, 10)
-
-
-def _range_of(definition: PropertyDef) -> str:
-    unset = ", or -1" if definition.form == "optional" else ""
-    also = "".join(f", or {number}" for number in definition.also)
-    return f"{definition.minimum}..{definition.maximum}{also}{unset}"
-
-
-def _too_long(bytes_max: int = PROPERTY_BYTES_MAX) -> BadValue:
-    return BadValue(reason=f"the value is longer than {bytes_max} bytes")
-
-
-def _bytes_of(value: PropertyValue) -> int:
-    if isinstance(value, int):
-        return 8
-    texts = (value,) if isinstance(value, str) else value
-    return sum(len(text.encode("utf-8", "surrogatepass")) + 1 for text in texts)
-
-
-def display_value(definition: PropertyDef, stored: StoredValue) -> PropertyValue:
-    """Convert a stored value for display. Numbers are shown as DWORDs, so -1 and None become 4294967295."""
-    if isinstance(stored, Timing):
-        return stored.setting
-    if definition.form == "delay":
-        return "auto" if stored == AUTOMATIC_DELAY else "measured" if stored == MEASURED_DELAY else str(stored)
-    if stored is None:
-        return DWORD_MAX
-    if isinstance(stored, int):
-        return int(stored) % 2**32
-    return stored
-
-
-def common_values(
-    obj: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
-) -> list[tuple[PropertyDef, PropertyValue]]:
-    """Return all common properties of an object with their current values, in listing order."""
-    return [(known, display_value(known, getattr(obj, known.attribute))) for known in PROPERTIES[kind_of(obj)]]
-
-
-def kind_of(obj: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration) -> str:
-    """Return the kind of an object: cluster, node, group, resource, fence, network or resourcetype."""
-    if isinstance(obj, Config):
-        return "cluster"
-    kinds: dict[type, str] = {
-        Node: "node",
-        Group: "group",
-        Resource: "resource",
-        FenceDevice: "fence",
-        Network: "network",
-        TypeDeclaration: "resourcetype",
-    }
-    return kinds[type(obj)]
-
-
-def common_changes(
-    kind: str, owner: str, values: Mapping[str, PropertyValue | None], *, level: int
-) -> dict[str, StoredValue] | Report:
-    """Return the fields to replace for these common properties, or the first refusal.
-
-    ``owner`` names the object in the refusal ("group 'SQL'"). A value of None resets the property to its default. If a
-    property is given in two spellings, the last one wins. ``level`` is the cluster's functional level.
-    """
-    changes: dict[str, StoredValue] = {}
-    for name, value in values.items():
-        known = find_property(kind, name)
-        if known is None or known.level > level:
-            names = [each.name for each in PROPERTIES[kind] if not each.read_only and each.level <= level]
-            return unknown_property(owner, name, names)
-        if known.read_only:
-            return read_only_property(owner, known.name)
-        stored = convert(known, known.default if value is None else value)
-        if isinstance(stored, BadValue):
-            return bad_property(owner, known.name, stored.reason)
-        changes[known.attribute] = stored
-    return changes
-
-
-def private_changes(
-    owner: str,
-    present: Mapping[str, PropertyValue],
-    values: Mapping[str, PropertyValue | None],
-    *,
-    with_files: bool = False,
-) -> dict[str, PropertyValue] | Report:
-    """Return the private properties after setting ``values`` (None removes one), or the first refusal.
-
-    Names are case-insensitive and keep their first spelling. The resource type, not this function, decides which names
-    and kinds are valid. ``with_files`` gives the lists of configuration files their higher limit.
-    """
-    merged = dict(present)
-    spelling = {name.casefold(): name for name in merged}
-    for name, value in values.items():
-        key = spelling.setdefault(name.casefold(), name)
-        if value is None:
-            merged.pop(key, None)
-            continue
-        is_file_list = with_files and key.casefold() in FILE_LISTS
-        problem = _private_problem(key, value, FILE_LIST_BYTES_MAX if is_file_list else PROPERTY_BYTES_MAX)
-        if problem is not None:
-            return bad_property(owner, name[:PROPERTY_NAME_LENGTH_MAX], problem)
-        merged[key] = int(value) if isinstance(value, int) else value
-    if len(merged) > PRIVATE_PROPERTIES_MAX:
-        return bad_property(
-            owner,
-            next(reversed(merged)),
-            Message(
-                "there can be at most {limit} private properties", "too-many-properties", limit=PRIVATE_PROPERTIES_MAX
-            ),
-        )
-    return merged
-
-
-def _private_problem(name: str, value: PropertyValue, bytes_max: int) -> str | None:
-    if not 1 <= len(name) <= PROPERTY_NAME_LENGTH_MAX or not is_printable(name) or name != name.strip():
-        return Message(
-            "a name has 1 to {limit} printable characters and no space at either end",
-            "property-name-form",
-            limit=PROPERTY_NAME_LENGTH_MAX,
-        )
-    if isinstance(value, int) and not -(2**31) <= value <= ULONG_MAX:
-        return f"{value} does not fit into 64 bits"
-    if _bytes_of(value) > bytes_max:
-        return _too_long(bytes_max).reason
-    return None
-
-
-_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
-
-
-def is_printable(text: str) -> bool:
-    """Return whether a text is free of control characters, line separators and surrogates.
-
-    The ranges are hard-coded because ``str.isprintable`` depends on the Python version, which may differ between nodes.
-    """
-    return _UNPRINTABLE.search(text) is None
