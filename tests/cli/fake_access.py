@@ -130,7 +130,7 @@ class FakeAccess:
         self.planned = False
         """The real planner places and starts the groups, as dependencies and limits require."""
         self.replies = {}
-        self.packages: list[TypeDeclaration] = []
+        self.package_types: list[TypeDeclaration] = []
         """The third-party types that are installed on this node."""
         self.witnesses: list[tuple[str, str]] = []
         self.links = ()
@@ -166,7 +166,7 @@ class FakeAccess:
     # --- the ClusterAccess port ---------------------------------------------------------------------------------------
 
     def installed_types(self) -> Sequence[TypeDeclaration]:
-        return (*self._types, *self.packages)
+        return (*self._types, *self.package_types)
 
     def type_faults(self):
         return {}
@@ -181,7 +181,7 @@ class FakeAccess:
         return [catalogue.find(name).claims(values) if name in built_in else () for name, values in questions]
 
     def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        if any(each.name == type_name for each in self.packages):
+        if any(each.name == type_name for each in self.package_types):
             return () if str(values["Path"]).startswith("/") else ("Path is not absolute",)
         return installed_types().find(type_name).check(values)
 

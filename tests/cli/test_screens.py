@@ -41,7 +41,7 @@ def inject(access: FakeAccess, words: list[str]) -> None:
         case ["failing", *names]:
             access.failing = set(names)
         case ["package", name, package]:
-            access.packages.append(marker(name, package))
+            access.package_types.append(marker(name, package))
         case ["missing", what]:
             access.missing = (what,)
         case ["broken", device, why]:

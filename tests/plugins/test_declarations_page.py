@@ -29,7 +29,7 @@ def cluster(tmp_path, capsys):
     module = {}
     exec(SOURCE, module)
     made = Cluster(tmp_path, capsys)
-    made.access.packages.append(declaration_of(module["Motd"].info, package="motd"))
+    made.access.package_types.append(declaration_of(module["Motd"].info, package="motd"))
     made.access.value_problems = lambda *_: ()
     with AdminServer(made.access, made.socket):
         linux_style(made, "type register Motd")

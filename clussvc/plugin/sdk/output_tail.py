@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.user_input.text import readable
-from clussvc.system import masking
+from clussvc.plugin import masking
 
 LAST_LINES: Final = 4
 LINE_SEPARATOR: Final = " | "

@@ -18,7 +18,7 @@ def assigned(**values: object) -> list[dict[str, Any]]:
 @pytest.fixture
 def cluster(place: AdminFixture, local: ClusterClient) -> ClusterClient:
     """A client of a cluster that uses every part of the document format."""
-    place.access.packages.append(marker("Marker", "a-package"))
+    place.access.package_types.append(marker("Marker", "a-package"))
     local.change("ResourceType", "create", "Marker", 30)
     local.change("Group", "create", "WEB")
     local.change("Group", "set_private", "WEB", [{"name": "Rack", "text": "7", "parts": ["7"], "format": "dword"}], [])

@@ -339,10 +339,10 @@ def test_a_command_that_a_terminal_wraps_can_be_pasted(user):
 @covers("type-unusable")
 def test_a_type_whose_new_version_is_refused(user):
     registered = marker("Bob's type", "markers")
-    user.access.packages = [registered]
+    user.access.package_types = [registered]
     user.run('cluster type register "Bob\'s type"')
     user.run('cluster resource create {server} --group "Cluster Group" --type "Bob\'s type" Path=/a')
     installed = replace(registered, version=2, private=(PropertyInfo(name="Path", kind="D"),))
-    user.access.packages = [installed]
+    user.access.package_types = [installed]
     user.access.report(ReportMissingTypes(node=1, types=(), faults={"bob's type": _difference(registered, installed)}))
     user.inspect("type-unusable", "gives Path another kind", "cluster type", exits=(2,))

@@ -29,7 +29,7 @@ def run(tmp_path, capsys):
         return code, json.loads(out) if data else out, err
 
     access = FakeAccess()
-    access.packages.append(marker("Marker File", "marker-file"))
+    access.package_types.append(marker("Marker File", "marker-file"))
     with AdminServer(access, socket):
         for line in (
             "cluster group WEB /create /node:NODE1",

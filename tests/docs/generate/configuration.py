@@ -96,7 +96,7 @@ def _templates() -> str:
     """Return the shipped templates, whatever has been added on this machine."""
     directories = (PACKAGES.templates, *(directory_of(manifest) / "templates" for manifest in BUILT_IN))
     paths = sorted((path for directory in directories for path in directory.glob("*.toml")), key=lambda path: path.stem)
-    shipped = map(templates._read, paths)
+    shipped = (templates._read(path, {base.stem: base for base in paths}) for path in paths)
     return "".join(_template_section(template) for template in shipped if not template.replaced_by)
 
 

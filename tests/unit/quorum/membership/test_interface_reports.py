@@ -10,8 +10,7 @@ from clussvc.model.objects.networks import Interface
 from clussvc.model.settings import WAN
 from clussvc.quorum.membership.interface_reports import CHECK_INTERVAL_MS, SETTLE_MS, InterfaceReporter
 from clussvc.state.nodes.connectivity import LinkStatus
-
-from .test_connectivity import N1, N2, N3, cluster
+from tests.unit.state.test_connectivity import N1, N2, N3, cluster
 
 EVERYBODY = frozenset({(N2, 0), (N3, 0), (N2, 1), (N3, 1)})
 DOWN = LinkStatus(problem="the link is down")

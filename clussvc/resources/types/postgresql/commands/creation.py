@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.resources.manifests import PACKAGES
 
 
 def creation_changes(group: str, **values: str) -> list[Change]:
     """Return the changes that create an empty database from the template, which is a file on this machine."""
-    from clussvc.plugin.commands import templates
+    from clussvc.plugin.commands.templates import Templates
 
-    return [
-        api.group.create(group),
-        *templates.find_template("postgresql-ha").resources_for(group, values | {"new": "0"}),
-    ]
+    template = Templates(PACKAGES).find("postgresql-ha")
+    return [api.group.create(group), *template.resources_for(group, values | {"new": "0"})]
