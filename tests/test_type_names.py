@@ -16,7 +16,8 @@ pytestmark = syntax_trees.shares_trees
 TYPES = "clussvc.resources.types"
 NAMES = {name.casefold() for name in BUILT_IN} | {"postgresql primary", "postgresql replica"}
 PACKAGES = {f"{TYPES}.{target.split('.')[1]}" for target, _ in BUILT_IN.values() if target.startswith(".")}
-PACKAGES |= {"clussvc.plugin.replication.leadership"}
+PACKAGES -= {f"{TYPES}.nlb"}  # The rest of that package is the host process, which the service manages.
+PACKAGES |= {f"{TYPES}.nlb.network_load_balancing", "clussvc.plugin.replication.leadership"}
 CATALOGUE = ("clussvc.resources.catalogue", "clussvc.resources.manifests")
 
 MAY_NAME_TYPES = (
@@ -28,12 +29,15 @@ MAY_NAME_TYPES = (
     "clussvc.service.agents.installed",
     "cluster_cli.lab",
     "clussvc.plugin.commands.templates",
+    "cluster_cli.commands.services.template_changes",
     # Compatibility with earlier releases and with cluster.exe.
     "clussvc.migrations.configuration",
     "clussvc.model.aliases",
     "cluster_cli.cluster_exe.windows",
     # Network Load Balancing is a subsystem, which its type only starts and stops.
     "clussvc.nlb",
+    f"{TYPES}.nlb",
+    "clussvc.state.farm_state",
     "clussvc.admin.handlers.nlb",
     "clussvc.state.apply.farm_events",
     "cluster_cli.nlb",

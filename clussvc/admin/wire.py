@@ -1,15 +1,10 @@
-"""Protocol constants shared by the API client and server: object names, limits, and the answer format.
+"""Protocol constants shared by the API client and server: limits, and the answer format.
 
 An answer is always a mapping: ``{"ok": value, "notes": [...]}`` or ``{"report": {...}}``. Refusals are sent as values,
 unchanged. Pyro5 never carries our exceptions, so the client does not have to rebuild any from text.
 """
 
 from __future__ import annotations
-
-from clussvc.api.requests import MODULES
-
-OBJECT_NAMES = tuple(MODULES)
-"""The Pyro5 object ids of the handlers."""
 
 SERIALIZER = "json"
 SERIALIZER_ID = 3

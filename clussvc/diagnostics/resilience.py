@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
-from clussvc.api.results.explanations import Resilience
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.replica_users import replicas_used_by
+from clussvc.groups.reporting.explanations import Resilience
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId

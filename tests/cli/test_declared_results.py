@@ -243,10 +243,10 @@ def test_argument_types_are_the_declared_ones():
 
 def test_neither_commands_nor_handlers_load_the_result_types():
     program = """
-import sys, cluster_cli.main, clussvc.admin.server, clussvc.admin.handlers.registry as registry
-from clussvc.api import declarations
+import sys, cluster_cli.main, clussvc.admin.server, clussvc.service.features as features
+from clussvc.resources.manifests import PACKAGES
 from clussvc.api.support import signatures
-[registry.HANDLERS[each.object] and signatures.argument_types(each) for each in declarations()]
+[features.HANDLERS[each.object] and signatures.argument_types(each) for each in PACKAGES.declarations()]
 loaded = sys.modules.keys() - {"clussvc.api.results.operations"}  # Plug-ins name OperationRow.
 print([name for name in loaded if name.startswith("clussvc.api.results.")])
 """

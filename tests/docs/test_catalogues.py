@@ -49,7 +49,7 @@ def test_every_pattern_has_a_code() -> None:
 def test_every_event_of_the_core_has_a_meaning_and_its_number() -> None:
     source = "".join(path.read_text() for path in EVENT_SOURCES)
     names = set(re.findall(r'"([a-z]+\.[a-z_-]+)",', source))
-    numbers = {int(number) for number in re.findall(r"\b1[0-6]\d\d\b(?=[,)]| if| else)", source)}
+    numbers = {int(number) for number in re.findall(r"(?<!maxsize=)\b1[0-6]\d\d\b(?=[,)]| if| else)", source)}
 
     assert {"group.moved", "node.down"} <= names
     assert names - set(event_names.EVENTS) == set()

@@ -94,10 +94,3 @@ def test_timing_profile_matches_the_program(name: str) -> None:
     assert [shown_duration(duration_ms) for duration_ms in durations_ms] == row[1:4]
     architecture = " ".join(prose(DOCS / "architecture.md").split())
     assert f" {timing.release_budget_ms} ms for `{name}`" in architecture
-
-
-def test_architecture_lists_exactly_the_packages() -> None:
-    listed = {
-        name.rstrip("/") for row in table_rows(DOCS / "architecture.md", "package") for name in code_spans(row[0])
-    }
-    assert {path.parent.name for path in (ROOT / "clussvc").glob("*/__init__.py")} | {"cluster_cli"} == listed

@@ -59,8 +59,8 @@ def forget():
     cards.SOURCES[:] = [entry for entry in cards.SOURCES if not entry[1].__module__.startswith("clussvc_journal")]
     for key in [key for key in actions.DECLARED if key[0].startswith("journal ")]:
         del actions.DECLARED[key]
-    for path in [path for path in declaration._DECLARED if path[0] == "journal"]:
-        del declaration._DECLARED[path]
+    for path in [path for path in declaration.DECLARED if path[0] == "journal"]:
+        del declaration.DECLARED[path]
     for name in [name for name in sys.modules if name.startswith("clussvc_journal")]:
         del sys.modules[name]
 

@@ -8,7 +8,6 @@ import sys
 
 import pytest
 
-from clussvc.admin.packages import discovery
 from clussvc.resources.catalogue import installed_types
 from clussvc.resources.manifests import PACKAGES
 
@@ -36,7 +35,7 @@ def source(tmp_path, monkeypatch):
     (packages / "__editable__.edited-1.pth").write_text(f"{package.parent}\n")
     monkeypatch.syspath_prepend(packages)
     monkeypatch.setattr(site, "getsitepackages", lambda: [str(packages)])
-    monkeypatch.setattr(discovery, "_installed", None)
+    monkeypatch.setattr(PACKAGES, "_installed", None)
     yield package / "__init__.py"
     sys.modules.pop("edited_type", None)
 

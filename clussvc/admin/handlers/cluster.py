@@ -31,7 +31,6 @@ from clussvc.admin.views import dto
 from clussvc.admin.views.health import assess, recent_tolerance
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Change, encoded
-from clussvc.api.results.explanations import Resilience
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.prediction import expected_outages
 from clussvc.diagnostics.resilience import NO_SITES, loss_of_network, sites, tolerates_failure
@@ -39,6 +38,7 @@ from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.diagnostics.status.overview import overview
 from clussvc.diagnostics.status.tolerance import tolerance
 from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
+from clussvc.groups.reporting.explanations import Resilience
 from clussvc.groups.reporting.what_if import (
     GroupMoved,
     NodeDies,

@@ -9,13 +9,13 @@ import time
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.packages.discovery import Packages
 from clussvc.admin.visibility.limited import is_limited
-from clussvc.api.results.explanations import Resilience
 from clussvc.diagnostics.assessment import Assessment, DatabaseReport
 from clussvc.diagnostics.history.recorded import RecordedHistory
 from clussvc.diagnostics.resilience import ResilienceCache
 from clussvc.diagnostics.rules.replication import reporting_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
+from clussvc.groups.reporting.explanations import Resilience
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.view import LiveView

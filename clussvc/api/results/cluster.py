@@ -3,7 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
-from clussvc.api.results.explanations import Resilience
+from clussvc.groups.reporting.explanations import Resilience
 from clussvc.groups.reporting.what_if import WhatIf
 from clussvc.model.resources.stops import Kill
 

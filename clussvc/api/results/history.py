@@ -5,9 +5,9 @@ from typing import NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.api.results.cluster import Simulation
 from clussvc.api.results.objects import NodeReply
-from clussvc.api.results.outages import GroupAvailability, MissingPeriod, TimelineRow
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
+from clussvc.model.outages.availability import GroupAvailability, MissingPeriod, TimelineRow
 from clussvc.model.outages.incidents import NodeIncidents
 from clussvc.model.problems import Problem
 from clussvc.model.records import ValueChange

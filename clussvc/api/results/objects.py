@@ -3,8 +3,8 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
-from clussvc.api.results.explanations import Explanation
 from clussvc.groups.planning.rolling_restart import RestartStep
+from clussvc.groups.reporting.explanations import Explanation
 from clussvc.model.problems import Problem
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from clussvc.api.results.explanations import Candidate, Explanation
 from clussvc.diagnostics.explain.constraints import describe_constraints
 from clussvc.diagnostics.prediction import describe_own_wait, expected_outages
 from clussvc.groups.networks import failed_network_nodes
@@ -25,6 +24,7 @@ from clussvc.groups.planning.placement import (
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.sites import describe_site_policy, site_obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
+from clussvc.groups.reporting.explanations import Candidate, Explanation
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from clussvc.api.results.outages import GroupAvailability
 from clussvc.diagnostics.history.event_index import EventIndex, client_networks
 from clussvc.diagnostics.history.membership import Membership
 from clussvc.diagnostics.history.outages import FARM_HEALTH, Outage
@@ -20,6 +19,7 @@ from clussvc.diagnostics.history.states import is_settled
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
+from clussvc.model.outages.availability import GroupAvailability
 from clussvc.model.outages.retention import STATE, TRIMMED
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.service_log.lines import format_duration

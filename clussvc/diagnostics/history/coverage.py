@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Protocol
 
-from clussvc.api.results.outages import MissingPeriod
+from clussvc.model.outages.availability import MissingPeriod
 from clussvc.model.records import GAP, HistoryEntry, Selection
 from clussvc.model.service_log.lines import format_time
 

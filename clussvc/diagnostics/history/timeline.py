@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.api.results.outages import Downtime, TimelineRow
 from clussvc.diagnostics.history.event_index import EventIndex, client_networks
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.membership import Membership
@@ -14,6 +13,7 @@ from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.patterns import PROBLEM_CODES
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
+from clussvc.model.outages.availability import Downtime, TimelineRow
 from clussvc.model.outages.retention import TRIMMED
 from clussvc.model.records import HistoryEntry
 

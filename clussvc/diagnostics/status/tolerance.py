@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from clussvc.api.results.explanations import Resilience
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.observed import nodes_without_lease, unreachable_nodes
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
+from clussvc.groups.reporting.explanations import Resilience
 from clussvc.model.problems import Health
 
 

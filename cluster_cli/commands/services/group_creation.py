@@ -88,14 +88,14 @@ def _resources(
     session: Session, name: str, template_name: str, given: Mapping[str, str], lists: Sequence[Assigned]
 ) -> list[Change]:
     from clussvc.plugin.commands import templates
-    from cluster_cli.commands.services import former_directories
+    from cluster_cli.commands.services import template_changes
 
     template = templates.Templates(PACKAGES).find(template_name)
-    given = former_directories.with_former_defaults(session, template, name, given)
+    given = template_changes.with_former_defaults(session, template, name, given)
     changes = template.resources_for(name, given, lists=lists)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
-    return with_mirror(session, changes, given)
+    return template_changes.with_mirror(session, changes, given)
 
 
 def _findings(session: Session, groups: Sequence[str]) -> Sequence[Mapping[str, Any]]:
@@ -113,12 +113,3 @@ def _created_screen(session: Session, name: str, findings: Sequence[Mapping[str,
     parts = [] if session.linux else [tables.of(session, "group", groups), ""]
     parts += [tables.of(session, "resource", resources), "", *(layout.text(finding["text"]) for finding in findings)]
     return Screen(text="\n".join(parts).rstrip(), data=[{**groups[0], "made": resources, "findings": findings}])
-
-
-def with_mirror(session: Session, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
-    """Return a template's changes with a mirrored disk in place of the shared one, if the value ``mirror`` is given."""
-    if not given.get("mirror"):
-        return changes
-    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
-
-    return in_place_of_disk(session, changes, given)

@@ -17,7 +17,6 @@ from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role, caller_by_certificate, caller_by_uid, find_role, operators_gid
 from clussvc.admin.server import AdminServer
-from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.consensus.transport.authority import Authority
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.api_tokens import hash_of
@@ -25,6 +24,8 @@ from clussvc.resources.manifests import PACKAGES
 from clussvc.service.features import HANDLERS
 from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
+
+OBJECT_NAMES = tuple(dict.fromkeys(declared.object for declared in PACKAGES.declarations()))
 
 Remote = Callable[[Path], ClusterClient]
 

@@ -20,7 +20,6 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler
-from clussvc.admin.packages import discovery
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import QueryType
@@ -145,7 +144,7 @@ def machine(monkeypatch, tmp_path, file_events):
 
 def test_no_command_uses_a_file_a_program_or_standard_input(page, machine, monkeypatch):
     manifests = PACKAGES.manifests(fresh=True)
-    monkeypatch.setattr(discovery, "manifests", lambda fresh=False: manifests)  # Saves a scan for each call.
+    monkeypatch.setattr(PACKAGES, "manifests", lambda fresh=False: manifests)  # Saves a scan for each call.
     for command in all_commands():
         variants = [{}]
         for parameter in command.parameters:

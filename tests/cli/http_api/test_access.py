@@ -12,15 +12,17 @@ import pytest
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import Caller, Role, on_behalf
-from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.consensus.database.rows import later_row, with_later
 from clussvc.model.records import Selection
+from clussvc.resources.manifests import PACKAGES
 from clussvc.service.features import HANDLERS
 from clussvc.system.codec import decode_config, encode_config
 from cluster_cli.http_api import callers, openapi
 from cluster_cli.http_api.routes import routes
 from tests.cli.fake_access import FakeAccess
 from tests.cli.http_api.support import served_api
+
+OBJECT_NAMES = tuple(dict.fromkeys(declared.object for declared in PACKAGES.declarations()))
 
 UNAUTHENTICATED = (401, "unauthenticated")
 DAY_MS = 86_400_000

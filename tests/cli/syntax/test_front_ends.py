@@ -7,9 +7,10 @@ import pytest
 
 from clussvc import api
 from clussvc.api.requests import MODULES as API_MODULES
-from clussvc.api.requests import WORDS, StartType
+from clussvc.api.requests import StartType
 from clussvc.api.support.owners import OBJECT_OF_KIND
 from clussvc.resources.manifests import PACKAGES
+from clussvc.service.features import HANDLERS
 from cluster_cli.cluster_exe.derived import object_of
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.cluster_exe.spec import declared_command
@@ -69,8 +70,8 @@ def definitions(module):
 
 def requests_from(roots):
     """Return the requests that these functions, classes and tables refer to, directly or through others."""
-    objects = {module: name for name, module in API_MODULES.items()}
-    objects |= {f".{word}": name for name, word in WORDS.items()}
+    objects = {f"clussvc.api{module}": name for name, module in API_MODULES.items()}
+    objects |= {f"{manifest.package}.requests": manifest.object for manifest in PACKAGES.built_in}
     requests, seen, pending = set(), set(), [*roots]
     while pending:
         name = pending.pop()
@@ -80,10 +81,11 @@ def requests_from(roots):
         if name in seen:
             continue
         seen.add(name)
-        if module.removeprefix("clussvc.api") in objects:
-            declared = api.find(objects[module.removeprefix("clussvc.api")], member)
+        if module in objects:
+            declared = api.find(objects[module], member)
             requests |= {declared.name} if declared else set()
-            pending += [f"{declared.module}.KINDS"] if isinstance(declared, StartType) else []
+            if isinstance(declared, StartType):
+                pending.append(f"{declared.module or HANDLERS[declared.object].operations_module}.KINDS")
             continue
         if module not in MODULES:
             continue

@@ -10,7 +10,6 @@ from clussvc.admin.access import ClusterAccess
 from clussvc.admin.handlers.support.excerpts import PAGE, Excerpt, ExcerptReader, Scope, merged, object_filter
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
-from clussvc.api.results.outages import TimelineRow
 from clussvc.diagnostics.history import absences, availability, dates, incidents, operations, past
 from clussvc.diagnostics.history.causes import Suspect, configured_name, standing_cause
 from clussvc.diagnostics.history.coverage import describe_periods, missing_periods
@@ -23,6 +22,7 @@ from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.groups.autonomy.observation import describe_running, online_instances, serving_since
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
+from clussvc.model.outages.availability import TimelineRow
 from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.outages.retention import STATE, Retained
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection

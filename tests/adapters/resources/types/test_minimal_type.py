@@ -44,7 +44,7 @@ def test_online_and_offline_may_be_left_out(monkeypatch):
 
 def test_a_missing_health_check_is_named_before_the_type_is_registered(monkeypatch):
     install(monkeypatch, Incomplete)
-    declared, troubles = catalogue.package_declarations()
-    assert () == declared and "does not define is_alive" in troubles["Minimal"]
+    with pytest.raises(ClusterError, match="does not define is_alive"):
+        installed_types().package_type(catalogue.package_points()["minimal"])
     with pytest.raises(ClusterError, match="does not define is_alive"):
         installed_types().find("Minimal")

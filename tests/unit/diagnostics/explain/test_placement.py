@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.api.results.explanations import Explanation
 from clussvc.diagnostics.explain.placement import explain_group
+from clussvc.groups.reporting.explanations import Explanation
 from clussvc.groups.reporting.what_if import ResourceFails, simulate
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId

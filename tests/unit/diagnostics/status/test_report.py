@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from clussvc.api.results.explanations import Resilience
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.explain.present import describe_group_problems
 from clussvc.diagnostics.status.report import group_report
 from clussvc.diagnostics.status.tolerance import tolerance
+from clussvc.groups.reporting.explanations import Resilience
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Health

@@ -35,7 +35,7 @@ def listen(directory: Path, name: str) -> socket.socket:
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     try:
         with short_path(directory, name) as path:
-            Path(path).unlink(missing_ok=True)
+            Path(path).unlink(missing_ok=True)  # unguarded: the service's run directory
             former = os.umask(0o177)
             try:
                 listening.bind(path)

@@ -587,6 +587,6 @@ class NlbHost:
 def _host_code(link: Link) -> int:
     """Return 32 bits that identify this machine, to distinguish two machines with the same host id."""
     with contextlib.suppress(OSError):
-        machine = Path("/etc/machine-id").read_bytes()
+        machine = Path("/etc/machine-id").read_bytes()  # unguarded: a file of the system
         return int.from_bytes(hashlib.blake2b(machine + link.hardware, digest_size=4).digest(), "big")
     return int.from_bytes(hashlib.blake2b(link.hardware, digest_size=4).digest(), "big")

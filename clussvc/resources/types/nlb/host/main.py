@@ -291,7 +291,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--interface", required=True)
     options = parser.parse_args(arguments)
     _raise_priority()
-    directory = Path(os.environ["CLUSSVC_RUN"]).parent
+    directory = Path(os.environ["CLUSSVC_RUN"]).parent  # unguarded: the service's run directory
     return HostProcess(ResourceId(options.resource), options.interface, directory).run()
 
 

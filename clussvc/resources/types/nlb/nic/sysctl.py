@@ -122,6 +122,7 @@ def _write(name: str, value: str) -> None:
 @contextlib.contextmanager
 def _locked_ledger(directory: Path) -> Iterator[dict[str, Any]]:
     """Lock the ledger against other processes, and yield its entries."""
+    # unguarded: the service's run directory
     lock = os.open(directory / f"{LEDGER_FILE}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -1,4 +1,4 @@
-"""Keeps the former default directory of a template for a group that is created again on its existing data."""
+"""What a template's changes need from the cluster: the former directory of existing data, and a mirrored disk."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from clussvc import api
 from clussvc.api.engine.jobs import run_job
+from clussvc.api.requests import Change
 from clussvc.plugin.commands.session import Session
 from clussvc.plugin.commands.templates import Template
 
@@ -30,3 +31,12 @@ def _in_use(session: Session, type_name: str, folders: list[str]) -> set[str]:
         if node["state"] in ("Up", "Paused"):
             used.update(run_job(session.cluster, type_name, "check_folders", node=node["name"], folders=folders))
     return used
+
+
+def with_mirror(session: Session, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
+    """Return a template's changes with a mirrored disk in place of the shared one, if the value ``mirror`` is given."""
+    if not given.get("mirror"):
+        return changes
+    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
+
+    return in_place_of_disk(session, changes, given)
