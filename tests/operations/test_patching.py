@@ -9,6 +9,7 @@ import pytest
 from clussvc import api
 from clussvc.admin.roles import Role
 from clussvc.admin.server import AdminServer
+from clussvc.api.engine.arguments import unpack
 from clussvc.api.engine.cluster import Failed
 from clussvc.api.support.arguments import assigned
 from clussvc.rollouts.patching.node.scheduler import PatchScheduler
@@ -306,6 +307,20 @@ def test_force_stops_a_group_that_cannot_move_and_starts_it_again(world):
     assert report["status"] == "succeeded", report
     assert not any(groups for (_, _, action), groups in world.machines.jobs.items() if action != "check")
     assert world.send(api.group.status("SQL"))[0]["state"] == "Online"
+
+
+@pytest.mark.parametrize("has_obstacle", [False, True])
+def test_the_record_has_force_only_if_an_obstacle_was_accepted(world, has_obstacle):
+    """A coordinator of 0.5.0 decides by this argument whether the command to continue needs --force."""
+    if has_obstacle:
+        world.send(api.resource.remove_owner("SQL Primary", "NODE2"))
+        world.send(api.resource.remove_owner("SQL Primary", "NODE3"))
+
+    world.send(api.patch.run_with(SHORT, ["NODE1"]), accept=["all"])
+
+    record = world.access.config().operations[-1]
+    assert unpack(record.packed_arguments)["force"] is has_obstacle
+    assert json.loads(record.arguments)["force"] is has_obstacle
 
 
 def test_two_nodes_need_a_witness_to_reboot(world):

@@ -53,6 +53,8 @@ class Plan:
     """The expected changes, for a preview of their impact."""
     details: Mapping[str, Any] = field(default_factory=dict)
     """Further JSON values for a preview."""
+    stored_arguments: Mapping[str, Any] = field(default_factory=dict)
+    """JSON values that replace arguments of the request in the record, from which the steps read them."""
 
 
 class Planner(Cluster):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Final
@@ -38,11 +39,15 @@ def new_operation(
     Raises Failed, also if one of its risks is not ``accepted``.
     """
     declared = kind.declared
-    packed = pack(arguments) if in_client else pack_for_log(declared, arguments)
+    pack_arguments = pack if in_client else functools.partial(pack_for_log, declared)
+    packed = pack_arguments(arguments)  # Refuse oversized arguments before planning with them.
     planner = Planner(connection, require_free, is_preview=False, assesses=ALL not in accepted)
     plan = _plan(planner, kind, arguments)
     if refusal := risk_refusal(_risks(plan, declared, arguments), accepted):
         raise Failed(refusal.status, refusal.message, refusal.code)
+    if plan.stored_arguments:
+        arguments = {**arguments, **plan.stored_arguments}
+        packed = pack_arguments(arguments)
     known, steps = kind.steps, []
     shown = public(declared, arguments)
     for action, parameter in plan.steps:

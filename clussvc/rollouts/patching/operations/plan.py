@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.api.engine.cluster import Failed
@@ -24,6 +24,8 @@ from clussvc.rollouts.patching.operations.state import Limits, PatchState, Reboo
 if TYPE_CHECKING:
     from clussvc.api.results.patching import PlannedNode
 
+_IF_NODE_IS_DOWN: Final = "Start it, or name the other nodes with --nodes."
+
 
 @dataclass(frozen=True, kw_only=True)
 class _Host(HostFacts):
@@ -34,7 +36,7 @@ class _Host(HostFacts):
 
 def plan_run(cluster: Planner, nodes: list[str] | None = None) -> Plan:
     """Plan a run with the stored settings."""
-    return plan_run_with(cluster, {}, nodes)
+    return _plan(cluster, {}, nodes, if_down=_IF_NODE_IS_DOWN)
 
 
 def plan_run_with(
@@ -42,7 +44,9 @@ def plan_run_with(
 ) -> Plan:
     """Plan a run. A node that cannot be spared is a risk, which ``force`` accepts."""
     del force  # The start has added it to what the caller accepts.
-    return _plan(cluster, settings, nodes, if_down="Start it, or name the other nodes with --nodes.")
+    plan = _plan(cluster, settings, nodes, if_down=_IF_NODE_IS_DOWN)
+    # A coordinator of 0.5.0 advises --force if the record has this argument, so store it only if the run needs it.
+    return replace(plan, stored_arguments={"force": bool(plan.risks)})
 
 
 def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *, if_down: str) -> Plan:
