@@ -108,7 +108,10 @@ def _load():
         with contextlib.suppress(ModuleNotFoundError):
             __import__(name)
     with contextlib.suppress(ModuleNotFoundError):  # Release 0.1.0 has no catalogue.
-        from clussvc.resources.catalogue import built_in_declarations
+        try:
+            from clussvc.resources.catalogue import built_in_declarations
+        except ModuleNotFoundError:  # Until release 0.5.0.
+            from clussvc.resources.types.catalogue import built_in_declarations
 
         built_in_declarations()
     __import__("sqlalchemy.dialects.sqlite")

@@ -1,6 +1,6 @@
 """Run the command scenarios in a directory, and print the interface that they exercise as JSON.
 
-The program also runs in the previous release, with that release's test helpers, so it uses only names that both have.
+The program also runs in the previous release, with that release's test helpers, so it must work with the names of both.
 """
 
 import contextlib
@@ -14,8 +14,12 @@ from pathlib import Path
 
 from clussvc.admin.client import ClusterClient
 from clussvc.admin.server import AdminServer
-from clussvc.service.features import HANDLERS
 from tests.cli import fake_access, test_screens
+
+try:
+    from clussvc.service.features import HANDLERS
+except ModuleNotFoundError:  # Release 0.5.0.
+    from clussvc.admin.handlers.registry import HANDLERS
 
 
 def key_paths(value, prefix):

@@ -37,14 +37,15 @@ from tests.releases.released import PREVIOUS, released
 
 pytestmark = pytest.mark.suite("compatibility")
 
-API_MODULES = (
-    "clussvc.admin.client",
-    "clussvc.model.errors",
-    "clussvc.plugin.types.type_info",
-    "clussvc.plugin.types.base",
-    "clussvc.plugin.types.needs",
-    "clussvc.plugin.types.quorum",
-)
+MOVED_MODULES = {
+    "clussvc.resources.type_info": "clussvc.plugin.types.type_info",
+    "clussvc.resources.types.base": "clussvc.plugin.types.base",
+    "clussvc.resources.types.needs": "clussvc.plugin.types.needs",
+    "clussvc.resources.types.quorum": "clussvc.plugin.types.quorum",
+}
+"""The modules of the previous release whose move the changelog announces, with today's names."""
+
+API_MODULES = ("clussvc.admin.client", "clussvc.model.errors", *MOVED_MODULES)
 """The documented classes and functions of these modules are public, with all their methods and arguments."""
 
 LACKS_THE_FIRST_WORD = {
@@ -164,9 +165,10 @@ def test_example_quorum_type_is_a_complete_class(old):
 def test_modules_named_in_documents_exist(old):
     named = {name for page in pages(old) for name in re.findall(r"\bclussvc(?:\.\w+)+", page.read_text())}
     modules = {name for name in named if (old / f"{name.replace('.', '/')}.py").exists()}
+    current_names = sorted(MOVED_MODULES.get(name, name) for name in modules)
 
     assert modules
-    assert [name for name in sorted(modules) if importlib.util.find_spec(name) is None] == []
+    assert [name for name in current_names if importlib.util.find_spec(name) is None] == []
 
 
 @pytest.mark.suite("releases")
@@ -232,7 +234,8 @@ def missing_names(definitions, today):
 @pytest.mark.parametrize("module", API_MODULES)
 def test_public_names_and_arguments_exist(old, module):
     path = old / f"{module.replace('.', '/')}.py"
-    tree, today = ast.parse(path.read_text()), importlib.import_module(module)
+    tree = ast.parse(path.read_text())
+    today = importlib.import_module(MOVED_MODULES.get(module, module))
     exported = [
         name.value
         for node in tree.body

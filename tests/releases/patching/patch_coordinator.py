@@ -11,12 +11,17 @@ from dataclasses import replace
 
 from clussvc import api
 from clussvc.admin.handlers import cluster as cluster_handler
-from clussvc.api.engine.cluster import Interrupted
 from clussvc.api.support.arguments import assigned
-from clussvc.system import codec
 from tests.operations import harness
 from tests.operations.test_patching import FAILED, SHORT
 from tests.operations.test_patching_trials import Breaking
+
+try:
+    from clussvc.api.engine.cluster import Interrupted
+    from clussvc.system import codec
+except ModuleNotFoundError:  # Release 0.5.0.
+    from clussvc import codec
+    from clussvc.operations.cluster import Interrupted
 
 
 class Coordinator:
