@@ -401,14 +401,13 @@ def _serve(options: argparse.Namespace, file: NodeConfig, requester: Requester) 
                 bootstrap, lost_log = _prepare_start(file, bootstrap, flags, on_wait)
             if ended := kill_orphaned_monitors(file.run):
                 log.warning("service.leftovers", monitors=ended)
-        node = ClusterService(file, bootstrap, flags, lost_log, handover)
+        node = ClusterService(options.config, file, bootstrap, flags, lost_log=lost_log, handover=handover)
     except OSError as error:
         raise ClusterError("write-failed", f"cannot use {error.filename or file.data}: {error.strerror}") from error
-    node.config_path = options.config
     reason = node.serve(requester.started)
     log.info("service.stopped", because=node.evicted_because or reason)
     if node.forces_quorum:
-        alone = StartFlags(forcequorum=(node.config().node_name(node.node_id()),))
+        alone = StartFlags(forcequorum=(node.node_name(),))
         _prepare_start(file, read_bootstrap(file), alone, requester.started)
     return node
 

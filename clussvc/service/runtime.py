@@ -136,6 +136,12 @@ log.
 log = structlog.get_logger()
 
 
+def die(reason: str) -> None:
+    """Exit immediately because the state can no longer be trusted. The monitors terminate the resources."""
+    log.critical("service.dies", because=reason)
+    os._exit(BROKEN_INVARIANT)
+
+
 class SystemClock:
     """The clocks of the operating system."""
 
@@ -322,15 +328,16 @@ class Runtime:
         log_record: Callable[[HistoryEntry], None],
         take_heartbeats: Callable[[], tuple[ReceivedHeartbeat, ...]],
     ) -> None:
-        self._core = core
+        self.core = core
+        """Only the core thread may change it. Other threads read single values, such as its configuration."""
         self._take_heartbeats = take_heartbeats
-        self._inbox = inbox
-        self._clock = clock
+        self.inbox = inbox
+        self.clock = clock
         self._store = store
         self.secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
         if core.config is not None:
             self.secrets.update_config(core.config)
-        self._writer = HistoryWriter(store, self.die, self.secrets.entry)
+        self._writer = HistoryWriter(store, die, self.secrets.entry)
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._lines_due_ms = self._burst_until_ms = 0
@@ -340,6 +347,9 @@ class Runtime:
         self._merging_since_ms: int | None = None
         self._tracing = Tracing()
         self._handlers: dict[type[Action], Callable[[Any], None]] = {}
+        self._on_applied: Callable[[Committed | ConfigInstalled], None] = lambda event: None
+        self._on_config: Callable[[Config], None] = lambda config: None
+        self._between_turns: Callable[[], None] = lambda: None
         self._stopped = threading.Event()
         self._turning = threading.RLock()
         """Held while the core handles an event, and while another thread takes a view of it."""
@@ -360,6 +370,22 @@ class Runtime:
         """Register the handler of each action type. Every action type must have exactly one."""
         self._handlers = dict(handlers) | {Reply: self._reply, StopService: self._stop}
 
+    def register_hooks(
+        self,
+        *,
+        on_applied: Callable[[Committed | ConfigInstalled], None],
+        on_config: Callable[[Config], None],
+        between_turns: Callable[[], None],
+    ) -> None:
+        """Register what the core thread calls besides the handlers.
+
+        ``on_applied`` gets every new log entry, and ``on_config`` the newest configuration, which may skip entries.
+        Both come before the core's actions. ``between_turns`` is called when all actions have been performed.
+        """
+        self._on_applied = on_applied
+        self._on_config = on_config
+        self._between_turns = between_turns
+
     # --- Main loop ----------------------------------------------------------------------------------------------------
 
     def run(self) -> None:
@@ -367,7 +393,7 @@ class Runtime:
         events: list[Event] = [Tick()]
         self.secrets.core_thread = threading.current_thread()
         gc_scheduler = GcScheduler()
-        gc_scheduler.begin(self._clock.now_ms())
+        gc_scheduler.begin(self.clock.now_ms())
         while not self._stopped.is_set():
             merged = coalesce_reports(events)
             for position, event in enumerate(merged, 1):
@@ -381,7 +407,7 @@ class Runtime:
             if not self._unlogged:
                 self._between_turns()
             idle = all(isinstance(event, Tick) for event in events)
-            gc_scheduler.collect_if_due(self._clock.now_ms(), idle=idle, postponed=bool(LARGE_WORK))
+            gc_scheduler.collect_if_due(self.clock.now_ms(), idle=idle, postponed=bool(LARGE_WORK))
             events = self._next_events()
         self.secrets.core_thread = None
         self._log_some(len(self._unlogged))
@@ -389,20 +415,20 @@ class Runtime:
 
     def _next_events(self) -> list[Event]:
         """Wait for events, a nudge, the core's deadline, or the time to log more records."""
-        due_ms = self._core.deadline_ms
-        now_ms = self._clock.now_ms()
+        due_ms = self.core.deadline_ms
+        now_ms = self.clock.now_ms()
         wake_ms = min(due_ms, self._lines_due_ms) if self._unlogged else due_ms
         wake_ms = self._pauses.wake_ms(wake_ms)
         in_burst = now_ms < self._burst_until_ms
         if in_burst or self._plan_due_ms:
             wake_ms = min(wake_ms, self._burst_until_ms)
-        self._has_open_commands = in_burst and self._core.has_open_commands
+        self._has_open_commands = in_burst and self.core.has_open_commands
         can_wait = self._can_wait_in_burst if in_burst else None
         # The end of the lease and of the release budget must not be missed because a time daemon slows the timer.
         is_urgent = 0 != self._quorum_until_ms <= wake_ms
         rate = SLOWEST_RATE if is_urgent and wake_ms - now_ms > 10 else 1
-        events = self._inbox.take(timeout_s=max(0, wake_ms - now_ms) * rate / 1000, can_wait=can_wait) or [Tick()]
-        now_ms = self._clock.now_ms()
+        events = self.inbox.take(timeout_s=max(0, wake_ms - now_ms) * rate / 1000, can_wait=can_wait) or [Tick()]
+        now_ms = self.clock.now_ms()
         self._track_burst(events, now_ms, due_ms)
         self._late_max_ms = max(self._late_max_ms, now_ms - due_ms)
         return events
@@ -412,7 +438,7 @@ class Runtime:
         self._plan_due_ms = 0
         if now_ms >= self._burst_until_ms:
             is_change = isinstance(events[-1], Committed) and _is_command(events[-1])
-            if is_change or self._core.index > self._acted_index:
+            if is_change or self.core.index > self._acted_index:
                 self._burst_until_ms = now_ms + BURST_GAP_MS
         elif all(map(_is_command, events)):
             self._plan_due_ms = min(self._burst_until_ms, due_ms)
@@ -425,31 +451,25 @@ class Runtime:
             return self._has_open_commands and _is_command(event)
         return isinstance(event, Committed) and event.proposal.proposer != self._node and _is_command(event)
 
-    def _between_turns(self) -> None:
-        """Hook that is called when all actions of the core have been performed."""
-
-    def _follow_config(self, config: Config) -> None:
-        """Hook that is called with the newest configuration before the core's actions. It may skip log entries."""
-
     def _turn(self, event: Event, *, more: bool = False) -> None:
         """Handle one event. ``more`` means that the next one is already waiting."""
-        index, started_ms = self._core.index, self._clock.now_ms()
+        index, started_ms = self.core.index, self.clock.now_ms()
         since_ms = self._merging_since_ms if self._merging_since_ms is not None else started_ms
         more = more and isinstance(event, Committed | CommandArrived) and started_ms - since_ms < MERGE_MS
         self._merging_since_ms = since_ms if more else None
         tick_follows = started_ms < self._plan_due_ms and _is_command(event)
         with self._turning:
-            wall_ms = self._clock.wall_ms()
-            self._core.discount_pause(self._pauses.take_ms())
-            actions = self._core.handle(event, now_ms=started_ms, wall_ms=wall_ms, more=more, tick_follows=tick_follows)
+            wall_ms = self.clock.wall_ms()
+            self.core.discount_pause(self._pauses.take_ms())
+            actions = self.core.handle(event, now_ms=started_ms, wall_ms=wall_ms, more=more, tick_follows=tick_follows)
             self._view_due_ms = started_ms
-        self._pauses.follow(started_ms, has_deadline=self._core.has_fence_deadline)
-        self._quorum_until_ms = self._core.quorum_until_ms
+        self._pauses.follow(started_ms, has_deadline=self.core.has_fence_deadline)
+        self._quorum_until_ms = self.core.quorum_until_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
             self._handle_applied(event)
         if actions or not more:
             self._publish_index(has_acted=not tick_follows)
-        self._tracing.trace_turn(self._core.config, event, actions)
+        self._tracing.trace_turn(self.core.config, event, actions)
         for action in actions:
             if isinstance(action, LogRecord | FenceSelf):
                 # The records of the log entry are the cause, so they come first.
@@ -459,15 +479,15 @@ class Runtime:
             self._log_some(LINES_PER_TURN_MAX)
             has_more = self._unlogged and self.secrets.is_prepared
             self._lines_due_ms = started_ms + (0 if has_more else LINES_GAP_MS)
-        if self._clock.now_ms() - since_ms >= SLOW_TURN_MS:
+        if self.clock.now_ms() - since_ms >= SLOW_TURN_MS:
             self._writer.yield_to_core()
 
     def _publish_index(self, *, has_acted: bool) -> None:
         """Pass a new configuration to the components, and wake its readers once the core has acted on it."""
-        index, config = self._core.index, self._core.config
+        index, config = self.core.index, self.core.config
         if index > self._followed_index and config is not None:
             self._followed_index = index
-            self._follow_config(config)
+            self._on_config(config)
         if index > self._acted_index and has_acted:
             self._acted_index = index
             with self._applied:
@@ -485,8 +505,9 @@ class Runtime:
             entries = history_entries(event.index, event.proposal.at_ms, event.records)
             self._unlogged += entries
         else:
-            entries = gap_entries(event.index, event.config, self._clock.wall_ms())
+            entries = gap_entries(event.index, event.config, self.clock.wall_ms())
         self._writer.add(event.index, event.config, entries)
+        self._on_applied(event)
 
     def _stop(self, action: StopService) -> None:
         self.stopped_because = action.reason
@@ -494,18 +515,17 @@ class Runtime:
         with self._applied:
             self._applied.notify_all()
 
-    def die(self, reason: str) -> None:
-        """Exit immediately because the state can no longer be trusted. The monitors terminate the resources."""
-        log.critical("service.dies", because=reason)
-        os._exit(BROKEN_INVARIANT)
+    def close_history(self) -> None:
+        """Save everything that was applied, and stop saving. No turn may follow."""
+        self._writer.close()
 
     # --- Access from other threads ------------------------------------------------------------------------------------
 
     def config(self) -> Config:
         """Return the configuration at the latest index applied on this node."""
-        config = self._core.config
+        config = self.core.config
         if config is None:
-            reason = f": {self._view.note}" if self._view.note else ""
+            reason = f": {self.core_view.note}" if self.core_view.note else ""
             raise ClusterError(
                 "no-configuration",
                 f"this node is not ready yet{reason}",
@@ -514,25 +534,28 @@ class Runtime:
         return config
 
     @property
-    def _view(self) -> LiveView:
-        """The core's state after its last turn. It is built on demand, because most turns have no reader."""
+    def core_view(self) -> LiveView:
+        """The core's state after its last turn, with an unredacted note.
+
+        It is built on demand, because most turns have no reader.
+        """
         if self._view_due_ms is not None and self._turning.acquire(timeout=VIEW_WAIT_S):
             try:
                 if self._view_due_ms is not None:
-                    self._last_view, self._view_due_ms = self._core.view(self._view_due_ms), None
+                    self._last_view, self._view_due_ms = self.core.view(self._view_due_ms), None
             finally:
                 self._turning.release()
         return self._last_view
 
     def view(self) -> LiveView:
         """Return this node's live state. Its note is redacted, since it may quote the quorum path."""
-        view = self._view
+        view = self.core_view
         return replace(view, note=self.secrets.redactor.redact(view.note)) if view.note else view
 
     @property
     def applied_index(self) -> int:
         """The index of the latest log entry that the core has applied."""
-        return self._core.index
+        return self.core.index
 
     def take_max_delay_ms(self) -> int:
         """Return the longest delay of a turn past the core's deadline since the previous call."""
@@ -543,7 +566,7 @@ class Runtime:
         """Return whether the quorum lease is valid now. Unlike the view, this stays correct while the main
         loop stalls.
         """
-        return self._clock.now_ms() < self._quorum_until_ms
+        return self.clock.now_ms() < self._quorum_until_ms
 
     def execute(
         self,
@@ -570,7 +593,7 @@ class Runtime:
                 return reports.outcome_unknown("the same request is already under way")
             self._replies[request] = waiting
         try:
-            self._inbox.put(CommandArrived(request=request, update=update, author=author))
+            self.inbox.put(CommandArrived(request=request, update=update, author=author))
             if not waiting.done.wait(timeout_ms / 1000):
                 return reports.outcome_unknown("no answer came in time")
             return waiting.refusal
@@ -617,7 +640,7 @@ class Runtime:
 
     def stop_service(self) -> None:
         """Begin a clean stop."""
-        self._inbox.put(StopRequested())
+        self.inbox.put(StopRequested())
 
 
 def _is_command(event: Event) -> bool:

@@ -196,7 +196,7 @@ def test_a_damaged_database_stops_the_service() -> None:
 
 def test_an_oversized_change_is_refused_at_once() -> None:
     """The refusal gives the real reason, and the change never reaches the core."""
-    access = SimpleNamespace(_node=NodeId(1), _inbox=None)
+    access = SimpleNamespace(_node=NodeId(1), inbox=None)
     long = SetClusterProperties(common={f"Text{number}": "x" * 60_000 for number in range(9)})
     refusal = Runtime.execute(access, long)  # type: ignore[arg-type]
 

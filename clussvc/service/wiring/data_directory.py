@@ -1,0 +1,61 @@
+"""The data directory of a starting node: its database, its boot number, and the state that the node starts from."""
+
+from __future__ import annotations
+
+from clussvc.consensus.database.store import SqliteConfigStore
+from clussvc.model.config import Config
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.service.hot_restart import Handover
+from clussvc.service.runtime import die
+from clussvc.service.workers.data_dir_watch import DataDirWatch
+from clussvc.setup.bootstrap import Bootstrap, next_boot, read_initial_snapshot
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.rollback_detection import RollbackDetector
+
+
+class DataDirectory:
+    """The opened data directory."""
+
+    def __init__(self, file: NodeConfig, bootstrap: Bootstrap, handover: Handover | None) -> None:
+        """Open the database, and begin the next boot unless there is a ``handover``. Raises ClusterError."""
+        self._node_config = file
+        self.database = SqliteConfigStore(file.database)
+        stored = self.database.load()
+        self.rollback = RollbackDetector(file)
+        self.watch = DataDirWatch(file.data / "lock", self._handle_loss)
+        self.boot = self._next_boot(stored) if handover is None else self._continued_boot(stored, handover)
+        if stored is None or stored[1].quorum.generation != bootstrap.quorum.generation:
+            # The database is only a copy of the log's state. It is empty or belongs to another log generation, so do
+            # not use it.
+            stored = read_initial_snapshot(file, bootstrap.quorum)
+        self.stored = stored
+        """The log index and the configuration at the start. Like the quorum and the timing, it is never updated."""
+        config = stored[1] if stored else None
+        self.first_quorum = config.quorum if config else bootstrap.quorum
+        self.first_timing = config.timing if config else self.first_quorum.timing_of(bootstrap.profile)
+
+    def close(self) -> None:
+        """Close the database and the rollback detector."""
+        self.database.close()
+        self.rollback.close()
+
+    def _next_boot(self, stored: tuple[int, Config] | None) -> int:
+        own = stored[1].nodes.get(NodeId(self._node_config.node_id)) if stored else None
+        return next_boot(self._node_config, own.boot if own else 0, has_forgotten=bool(self.rollback.reverted_reason))
+
+    def _continued_boot(self, stored: tuple[int, Config] | None, handover: Handover) -> int:
+        stored_index = stored[0] if stored else None
+        stored_boot = (self._node_config.data / "boot").read_text()
+        is_unchanged = stored_index == handover.estate.index and stored_boot == str(handover.boot)
+        if self.rollback.reverted_reason or not is_unchanged:
+            raise ClusterError(
+                "handover-failed", "the data directory was changed during the restart; start the service"
+            )
+        return handover.boot
+
+    def _handle_loss(self) -> None:
+        die(
+            f"the data directory {self._node_config.data} was deleted or replaced while the service was running, so "
+            "this node's writes are no longer durable"
+        )

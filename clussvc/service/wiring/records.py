@@ -1,0 +1,51 @@
+"""Sends the core's records to the service log and the notification hooks."""
+
+from __future__ import annotations
+
+from clussvc.core.actions import (
+    LogRecord,
+)
+from clussvc.model.records import HistoryEntry
+from clussvc.model.states import NodePhase
+from clussvc.service.runtime import Runtime
+from clussvc.service.start_flags import GROUP_EVENTS, StartFlags
+from clussvc.service.workers.health_probe import HealthProber
+from clussvc.service.workers.notifications import Notifier
+from clussvc.state.updates import ReportNodeFault
+from clussvc.system.service_log.log import record_to_log
+
+
+class Records:
+    """Routes the records of the replicated log and those of this node."""
+
+    def __init__(self, runtime: Runtime, flags: StartFlags, health_probe: HealthProber) -> None:
+        self._runtime = runtime
+        self._flags = flags
+        self._health_probe = health_probe
+        self.notifier = Notifier(self.report_problem)
+
+    def log_entry(self, entry: HistoryEntry) -> None:
+        """Log a record of the replicated log. Every node sees it, so only the coordinator is its sender."""
+        if self._flags.nogroupinfoevtlogging and entry.record.name in GROUP_EVENTS:
+            return
+        record_to_log(entry.record, cursor=entry.cursor, at_ms=entry.at_ms)
+        core = self._runtime.core
+        if core.config is not None and core.phase is NodePhase.MEMBER:
+            self.notifier.submit(core.config, entry, is_sender=core.is_coordinator)
+
+    def log_local(self, action: LogRecord) -> None:
+        """Log a record that only this node has."""
+        record = self._runtime.secrets.record(action.record)
+        record_to_log(record)
+        if record.name in ("node.releasing", "node.admitted"):
+            self._health_probe.record_now()
+        config = self._runtime.core.config
+        if config is not None:
+            entry = HistoryEntry(cursor=0, at_ms=self._runtime.clock.wall_ms(), record=record)
+            self.notifier.submit(config, entry, is_sender=True)
+
+    def report_problem(self, problem: str) -> None:
+        """Add a warning about this node to the event history, if the node has quorum."""
+        node = self._runtime.node_id()
+        name = self._runtime.config().node_name(node)
+        self._runtime.execute(ReportNodeFault(node=node, because=f"On {name} {problem}"))
