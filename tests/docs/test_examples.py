@@ -15,7 +15,7 @@ from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.plugin.commands import templates
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.manifests import PACKAGES
-from clussvc.service.main import _parser as service_parser
+from clussvc.service.commands.arguments import make_parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config
 from cluster_cli.cluster_exe.syntax import parse

@@ -21,7 +21,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
-from clussvc.service.main import _parser as service_parser
+from clussvc.service.commands.arguments import make_parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config
 from tests.adapters.consensus.devices.type_site import install

@@ -6,7 +6,7 @@ import argparse
 import dataclasses
 from collections.abc import Iterator
 
-from clussvc.service.main import _parser
+from clussvc.service.commands.arguments import make_parser
 from clussvc.service.start_flags import ABBREVIATIONS
 from clussvc.setup.node_config import NodeConfig
 from cluster_cli.lab.demo import demo_parser
@@ -46,4 +46,4 @@ def _node_file() -> str:
     )
 
 
-PARTS = {"service commands": lambda: "".join(_sections(_parser())), "node file": _node_file}
+PARTS = {"service commands": lambda: "".join(_sections(make_parser())), "node file": _node_file}

@@ -40,7 +40,7 @@ def test_only_a_transient_error_delays_the_exit(
     def refuse(path: Path) -> None:
         raise refusal(OSError(reason, ""))
 
-    monkeypatch.setattr(program, "read_node_config", refuse)
+    monkeypatch.setattr("clussvc.service.commands.run.read_node_config", refuse)
     assert program.main(["run"]) == 1
     assert slept == pauses
     assert "write-failed" in capsys.readouterr().err
