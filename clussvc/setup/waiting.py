@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 import structlog
 
 from clussvc.admin.endpoints import WAITING_SUFFIX
-from clussvc.admin.server import make_reachable
+from clussvc.admin.serving.unix_socket import make_reachable
 from clussvc.consensus.transport.key_ring import member_contexts
 from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.setup.node_config import NodeConfig

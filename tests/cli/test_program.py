@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.admin.server import AdminServer, TlsSettings
+from clussvc.admin.server import AdminServer
+from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.consensus.transport.authority import Authority, new_signing_request
 from clussvc.setup.bootstrap import service_lock
 from tests.cli.fake_access import FakeAccess

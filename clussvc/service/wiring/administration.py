@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from clussvc.admin.metrics.switch import MetricsSwitch
-from clussvc.admin.server import AdminServer, TlsSettings
+from clussvc.admin.server import AdminServer
+from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.consensus.transport.named_certificate import load_named_certificate
 from clussvc.model.config import Config
 from clussvc.plugin.replica_admin.restore_tests.scheduler import RestoreTestScheduler

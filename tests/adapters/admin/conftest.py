@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import ClusterClient, connect
-from clussvc.admin.server import AdminServer, TlsSettings
+from clussvc.admin.server import AdminServer
+from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.consensus.transport.authority import Authority, new_signing_request
 from tests.cli.fake_access import FakeAccess
 

@@ -11,7 +11,8 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.client import CommandRefused, connect
-from clussvc.admin.server import AdminServer, TlsSettings
+from clussvc.admin.server import AdminServer
+from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from tests.waiting import wait_until

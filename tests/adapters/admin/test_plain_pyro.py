@@ -12,7 +12,8 @@ import Pyro5.errors
 import Pyro5.socketutil
 import pytest
 
-from clussvc.admin.server import AdminServer, TlsSettings
+from clussvc.admin.server import AdminServer
+from clussvc.admin.serving.tls_port import TlsSettings
 from clussvc.consensus.transport.authority import new_signing_request
 from clussvc.consensus.transport.key_ring import KeyRing
 from clussvc.consensus.transport.named_certificate import load_named_certificate

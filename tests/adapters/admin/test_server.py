@@ -18,9 +18,9 @@ import Pyro5.errors
 import Pyro5.protocol
 import pytest
 
-from clussvc.admin import server as admin_server
 from clussvc.admin.client import ATTEMPTS_MAX, ClusterClient, CommandRefused, connect
 from clussvc.admin.server import AdminServer
+from clussvc.admin.serving import listener
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
 from clussvc.model.errors import ClusterError
 from tests.adapters.admin.conftest import AdminFixture
@@ -93,7 +93,7 @@ def test_idle_tls_clients_do_not_block_others(place: AdminFixture, remote: Remot
 
 
 def test_a_stalled_handshake_times_out(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(admin_server, "HANDSHAKE_S", 0.3)
+    monkeypatch.setattr(listener, "HANDSHAKE_S", 0.3)
     assert place.server.tcp_port is not None
     with socket.create_connection(("127.0.0.1", place.server.tcp_port), timeout=20) as silent:
         assert b"" == silent.recv(1)
@@ -249,7 +249,7 @@ def test_an_internal_error_does_not_reveal_the_exception(
 
 def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     """A connection over the limit evicts the one that has been idle longest, whose client reconnects transparently."""
-    monkeypatch.setattr(admin_server, "CONNECTIONS_MAX", 2)
+    monkeypatch.setattr(listener, "CONNECTIONS_MAX", 2)
     path = place.directory / "small.sock"
     with (
         AdminServer(place.access, path) as server,
@@ -545,8 +545,8 @@ def test_the_socket_stays_private_if_the_user_namespace_lacks_the_operators_grou
     if subprocess.run(["unshare", "--map-root-user", "true"], check=False).returncode:
         pytest.skip("this user may not create user namespaces")
     program = (
-        "import pathlib, sys; from clussvc.admin import server; server.operators_gid = lambda: 4242;"
-        "server._listen_unix(pathlib.Path(sys.argv[1])).close()"
+        "import pathlib, sys; from clussvc.admin.serving import unix_socket; unix_socket.operators_gid = lambda: 4242;"
+        "unix_socket.listen_unix(pathlib.Path(sys.argv[1])).close()"
     )
 
     subprocess.run(["unshare", "--map-root-user", sys.executable, "-c", program, tmp_path / "s"], check=True)

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from clussvc.admin import server
+from clussvc.admin.serving import unix_socket
 from clussvc.system.guarded import GuardedPath
 
 
@@ -20,12 +20,12 @@ def modes(top, *names):
 
 
 def test_the_default_directory_of_the_socket_is_repaired(tmp_path, monkeypatch):
-    monkeypatch.setattr(server, "DEFAULT_SOCKET", str(tmp_path / "run/s"))
+    monkeypatch.setattr(unix_socket, "DEFAULT_SOCKET", str(tmp_path / "run/s"))
     (tmp_path / "run").mkdir()
     (tmp_path / "own").mkdir()
 
     for name in ("run", "own", "a/b"):
-        server._listen_unix(tmp_path / name / "s").close()
+        unix_socket.listen_unix(tmp_path / name / "s").close()
 
     assert [0o755, 0o700, 0o755, 0o755] == modes(tmp_path, "run", "own", "a", "a/b")
 
