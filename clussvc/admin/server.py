@@ -36,8 +36,8 @@ import Pyro5.errors
 from clussvc.admin import chunking
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.admission import Admission, Lanes
-from clussvc.admin.handlers.base import is_locked_out
 from clussvc.admin.handlers.registry import make_handlers
+from clussvc.admin.handlers.support.authorization import is_locked_out
 from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid
 from clussvc.admin.serving.connection import Connection, configure_pyro

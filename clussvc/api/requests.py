@@ -2,7 +2,7 @@
 
 A declaration is a function without a body. Its signature is the request's arguments and result, and its docstring is
 the reference. Calling it sends nothing, but returns a :class:`Query` or a :class:`Change`. mypy checks that call, and
-the handler (:mod:`clussvc.admin.handlers.base`), against the same signature.
+the handler (:mod:`clussvc.admin.handlers.dispatch`), against the same signature.
 """
 
 from __future__ import annotations

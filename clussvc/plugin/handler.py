@@ -4,7 +4,8 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from clussvc import api
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.api.engine.jobs import run_job
 

@@ -14,7 +14,8 @@ from clussvc.admin.checks.storage.disks import reserved_for_resources
 from clussvc.admin.checks.storage.unprotected_disks import stranded_notes
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
-from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support import cluster_address
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,

@@ -18,7 +18,8 @@ from clussvc.admin.document.notes import document_notes
 from clussvc.admin.document.primary_address import correct_primary_addresses
 from clussvc.admin.document.schema import schema_of
 from clussvc.admin.guard import assess_change
-from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import UnprivilegedAccess
 from clussvc.admin.restore import restoring

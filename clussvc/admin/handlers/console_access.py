@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Refused, answers
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Refused
+from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
 from clussvc.model.messages import Suggestion

@@ -11,7 +11,8 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import BadArgument, Handler, answers
+from clussvc.admin.handlers.base import BadArgument, Handler
+from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.views import dto
 from clussvc.admin.visibility.limited import is_limited, unlimited, visible_events
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX

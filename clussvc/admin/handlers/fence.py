@@ -11,7 +11,8 @@ from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.storage.unprotected_disks import stranded_notes
 from clussvc.admin.checks.tie_fencing import power_refusal
-from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows
 from clussvc.admin.values import private_changes
 from clussvc.api.support.arguments import Assigned

@@ -8,16 +8,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
-from clussvc.admin.handlers.base import (
-    CLOCKS_AGE_MS,
-    WHO_LENGTH_MAX,
-    BadArgument,
-    Handler,
-    Refused,
-    answers,
-    makes,
-    raise_if_refused,
-)
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
+from clussvc.admin.handlers.support.authorization import CLOCKS_AGE_MS
 from clussvc.admin.handlers.support.properties import private_changes_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.api.support.arguments import assigned

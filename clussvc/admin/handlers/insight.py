@@ -12,7 +12,8 @@ from clussvc import api
 from clussvc.admin.checks.probes import find_adoption
 from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused
+from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
 from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_firewalls, with_hosts
 from clussvc.admin.roles import Role

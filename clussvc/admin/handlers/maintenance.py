@@ -9,8 +9,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Refused, raise_if_refused
 from clussvc.admin.handlers.console_access import ConsoleAccess
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role

@@ -6,7 +6,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import BadArgument, Handler, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.views import networks
 from clussvc.api.requests import plain

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.probes import host_statuses
 from clussvc.admin.views.dto import admin_addresses
 from clussvc.admin.views.health import assess

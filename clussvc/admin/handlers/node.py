@@ -8,7 +8,8 @@ from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.checks.tie_fencing import survivor_refusal
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.many import WhatIfRun
 from clussvc.admin.views import dto

@@ -14,17 +14,8 @@ from typing import TYPE_CHECKING, Any, cast
 from clussvc import api
 from clussvc.admin.access import ClusterAccess
 from clussvc.admin.checks import deploy_tokens
-from clussvc.admin.handlers.base import (
-    BadArgument,
-    Exposed,
-    Handler,
-    Refused,
-    answers,
-    checked_arguments,
-    makes,
-    raise_if_refused,
-    starts,
-)
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import Exposed, answers, checked_arguments, makes, starts
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Role
 from clussvc.admin.visibility.limited import unlimited

@@ -20,7 +20,8 @@ from clussvc.admin.checks.promotion import (
     with_best_placement,
 )
 from clussvc.admin.checks.type_values import with_initial_values
-from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support import jobs, resource_logs
 from clussvc.admin.handlers.support.node_questions import ask_job
 from clussvc.admin.handlers.support.properties import (

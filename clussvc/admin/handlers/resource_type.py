@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, private_rows
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from clussvc import api
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.model.messages import Listed
 from clussvc.model.reports import Report
 from clussvc.model.win32 import Win32

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.admin.handlers.base import Refused, answers
+from clussvc.admin.handlers.base import Refused
+from clussvc.admin.handlers.dispatch import answers
 from clussvc.diagnostics.rules.replication import SPARE, Replication, replications
 from clussvc.model.config import Config
 from clussvc.model.reports import bad_argument

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid
-from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.impact import consequences
 from clussvc.admin.typed_queries import NoAnswer, NodeTopic
 from clussvc.api.engine.typed_state import to_json

@@ -6,7 +6,8 @@ import ipaddress
 import secrets
 from typing import TYPE_CHECKING, cast
 
-from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
+from clussvc.admin.handlers.base import DeferredUpdate, Refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.handlers.support.node_questions import DISK_CHECK_TOPIC, ask_node
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.model import reports

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from clussvc.admin.handlers.base import Refused, answers
+from clussvc.admin.handlers.base import Refused
+from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.handlers.support.node_questions import ask_job, json_object
 from clussvc.api.engine.jobs import only_reads
 from clussvc.api.requests import Plain

@@ -5,7 +5,8 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING, Final
 
-from clussvc.admin.handlers.base import Refused, answers
+from clussvc.admin.handlers.base import Refused
+from clussvc.admin.handlers.dispatch import answers
 from clussvc.admin.handlers.support.node_questions import ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.groups.providers import providers_of

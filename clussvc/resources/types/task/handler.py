@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.admin.handlers.base import BadArgument, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.api.requests import encoded
 from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import RUN_REQUEST, TASK_TYPE, TaskRecord

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, raise_if_refused
+from clussvc.admin.handlers.dispatch import answers, makes
 from clussvc.admin.roles import Role
 from clussvc.api.requests import encoded
 from clussvc.api.support.deployments import GroupPlan, Source
