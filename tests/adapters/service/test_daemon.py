@@ -392,7 +392,7 @@ def test_a_service_does_not_outlive_one_of_its_threads() -> None:
     """An exception in an adapter's thread is logged and exits the process with code 70."""
     program = (
         "import threading, time\n"
-        "from clussvc.service.main import _die_with_thread\n"
+        "from clussvc.service.commands.run import _die_with_thread\n"
         "threading.excepthook = _die_with_thread\n"
         "threading.Thread(target=lambda: [][0], name='streams').start()\n"
         "time.sleep(60)\n"
