@@ -3,10 +3,9 @@
 import { query } from "../core/api.js";
 import { capitalized, plural } from "../core/format.js";
 import {
-  action, badge, card, cardWith, codeBlock, empty, groupLink, h, nodeLink, notice, pageHeader, patch, show, table,
+  action, badge, card, cardWith, codeBlock, empty, groupLink, h, nodeLink, none, notice, pageHeader, patch, show, table,
 } from "../widgets/index.js";
 import { nextStep } from "./groups/next-step.js";
-import { none } from "./groups/status.js";
 
 const PROBLEMS_OPEN = 2;
 const EXAMPLE = "cluster nlb create FARM --address 192.0.2.10/24 --hosts NODE1,NODE2";

@@ -26,6 +26,16 @@ export function menu(subject, entries) {
   return opener;
 }
 
+// Shows the entries that are named in `prominent` as buttons, and the others in a menu.
+export function actionBar(subject, entries, prominent) {
+  const all = entries.filter(Boolean);
+  const asButton = ({ label, icon, run }) => button(label, run, { icon, subject });
+  return [
+    all.filter((each) => prominent.includes(each.label)).map(asButton),
+    menu(subject, all.filter((each) => !prominent.includes(each.label))),
+  ];
+}
+
 // The menu is placed outside the page's content, so that live updates do not close it.
 function openMenu(opener, items) {
   const close = () => {

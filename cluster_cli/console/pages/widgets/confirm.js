@@ -32,6 +32,11 @@ export function action(label, call, { icon, kind, subject = "", role = "operator
   return button(label, onclick, { icon, kind, subject });
 }
 
+// A menu entry that opens the confirmation dialog; see actionBar().
+export function entry(label, icon, title, call, options = {}) {
+  return { label, icon, danger: options.danger, run: () => confirm(title, () => call, { label, ...options }) };
+}
+
 class Confirmation {
   reason = h("input", { maxlength: 500, placeholder: "Optional; recorded in the history" });
   proof = h("input", { autocomplete: "off", required: true });

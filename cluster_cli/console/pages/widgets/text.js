@@ -12,6 +12,7 @@ export const groupLink = (name) => link("group", name);
 export const nodeLink = (name) => link("node", name);
 export const resourceLink = (name) => link("resource", name);
 export const moment = (ms) => h("time.muted", { datetime: new Date(ms).toISOString() }, timeText(ms));
+export const none = (text = "None") => h("span.muted", text);
 
 // The name of a property, after its readable label if it has one.
 export const propertyName = ({ name, label }) => (label ? [label, " ", h("span.property-name", name)] : name);

@@ -2,11 +2,9 @@
 
 import { command, commandOn, may, query } from "../../core/api.js";
 import { editProperties } from "../../forms/properties.js";
-import { button, cardWith, h, nodeLink, notice, showDialog, table } from "../../widgets/index.js";
-import { actionBar } from "../groups/actions.js";
+import { actionBar, button, cardWith, entry, h, nodeLink, notice, showDialog, table } from "../../widgets/index.js";
 import { addFenceDevice, editFenceParameters } from "./fence-forms.js";
 import { confirmDown, fenceNow } from "./node-actions.js";
-import { entry } from "./parts.js";
 
 // The name of a device, with the reason if it is not used.
 export function fenceDeviceName({ name, enabled, usable }) {

@@ -7,10 +7,9 @@ import { editPrivateProperties, editProperties } from "../../forms/properties.js
 import { selection } from "../../forms/selection.js";
 import { shown } from "../../forms/values.js";
 import {
-  badge, button, card, cardWith, confirm, facts, field, h, joined, nodeLink, pageHeader, patch, show, table,
+  actionBar, badge, button, card, cardWith, confirm, facts, field, h, joined, nodeLink, none, pageHeader, patch, show,
+  table,
 } from "../../widgets/index.js";
-import { actionBar } from "../groups/actions.js";
-import { none } from "../groups/status.js";
 import { linksCard } from "./links.js";
 import { analysis, problemsWhere, reasons, unknownCard } from "./parts.js";
 

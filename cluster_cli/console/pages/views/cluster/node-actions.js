@@ -2,9 +2,8 @@
 
 import { command, may } from "../../core/api.js";
 import { editPrivateProperties, editProperties } from "../../forms/properties.js";
-import { choice, codeBlock, confirm, field, h, hrefOf, showDialog } from "../../widgets/index.js";
+import { choice, codeBlock, confirm, entry, field, h, hrefOf, showDialog } from "../../widgets/index.js";
 import { showJoinCommand } from "./add-node.js";
-import { entry } from "./parts.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
 const SITE = { name: "Site", control: "text", help: "Applies if the common property Site is empty." };

@@ -5,12 +5,11 @@ import { capitalized, plural } from "../../core/format.js";
 import { editProperties } from "../../forms/properties.js";
 import { textOf } from "../../forms/values.js";
 import {
-  alarm, badge, card, cardWith, columns, facts, groupLink, h, joined, link, notice, pageHeader, patch, show, stat,
-  table,
+  actionBar, alarm, badge, card, cardWith, columns, facts, groupLink, h, joined, link, none, notice, pageHeader, patch,
+  show, stat, table,
 } from "../../widgets/index.js";
-import { actionBar } from "../groups/actions.js";
 import { editableCard } from "../groups/details.js";
-import { addressesOf, none, replicationOf, stateBadge } from "../groups/status.js";
+import { addressesOf, replicationOf, stateBadge } from "../groups/status.js";
 import { chartsCard } from "./charts.js";
 import { fenceDeviceName } from "./fencing.js";
 import { incidentsCard } from "./incidents.js";

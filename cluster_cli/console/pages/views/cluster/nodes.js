@@ -1,9 +1,7 @@
 // The Nodes page: all nodes with their problems and measurements.
 
 import { query } from "../../core/api.js";
-import { cardWith, h, nodeLink, pageHeader, patch, table } from "../../widgets/index.js";
-import { actionBar } from "../groups/actions.js";
-import { none } from "../groups/status.js";
+import { actionBar, cardWith, h, nodeLink, none, pageHeader, patch, table } from "../../widgets/index.js";
 import { addNodeButton } from "./add-node.js";
 import { chartsCard } from "./charts.js";
 import { fenceDeviceName } from "./fencing.js";

@@ -1,16 +1,11 @@
 // Pieces that the pages of nodes, networks and quorum share.
 
-import { badge, card, confirm, h, notice, patch, show } from "../../widgets/index.js";
+import { badge, card, h, notice, patch, show } from "../../widgets/index.js";
 import { inBackground } from "../groups/details.js";
 import { problemsCard } from "../groups/status.js";
 
 const ANALYSIS_GAP_MS = 1_000;
 const LINES_OPEN = 5;
-
-// A menu entry that opens the confirmation dialog; see actionBar().
-export function entry(label, icon, title, call, options = {}) {
-  return { label, icon, danger: options.danger, run: () => confirm(title, () => call, { label, ...options }) };
-}
 
 export const addressList = (addresses) => addresses.map((each) => h("div.mono", each));
 

@@ -3,12 +3,12 @@
 import { command, may, query } from "../../core/api.js";
 import { capitalized, duration } from "../../core/format.js";
 import {
-  badge, button, card, cardWith, columns, facts, h, menu, nodeLink, notice, pageHeader, patch, show, stat, table,
+  badge, button, card, cardWith, columns, entry, facts, h, menu, nodeLink, none, notice, pageHeader, patch, show, stat,
+  table,
 } from "../../widgets/index.js";
-import { none } from "../groups/status.js";
 import { fencingCard } from "./fencing.js";
 import { nodesOf } from "./node-actions.js";
-import { analysis, entry, problemsWhere, reasons, stateBadges, unknownCard } from "./parts.js";
+import { analysis, problemsWhere, reasons, stateBadges, unknownCard } from "./parts.js";
 import { MODES, changeMode, changeWitness, modeOf } from "./quorum-forms.js";
 import { selfFencingCard } from "./self-fencing.js";
 

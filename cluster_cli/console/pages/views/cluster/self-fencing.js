@@ -2,8 +2,7 @@
 
 import { command, may, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
-import { button, cardWith, h, nodeLink, table } from "../../widgets/index.js";
-import { entry } from "./parts.js";
+import { button, cardWith, entry, h, nodeLink, table } from "../../widgets/index.js";
 
 function line({ node, reachable, methods, node_file: isOfFile, watchdog, timeout_s: timeoutS, detail }) {
   const names = methods.join(", ") || (reachable ? "None" : "Unknown");

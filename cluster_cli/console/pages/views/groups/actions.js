@@ -3,7 +3,7 @@
 import { command, commandOn, may } from "../../core/api.js";
 import { editProperties, editResourceSettings } from "../../forms/properties.js";
 import { editDependencies, editPossibleOwners, editPreferredOwners } from "../../forms/relations.js";
-import { button, choice, confirm, field, h, hrefOf, menu, pageHash } from "../../widgets/index.js";
+import { choice, confirm, entry, field, h, hrefOf, pageHash } from "../../widgets/index.js";
 import { deleteGroup } from "./deletion.js";
 import { deploySettings } from "./deploy.js";
 import { runCommand, runsCommands } from "./one-off.js";
@@ -12,20 +12,6 @@ const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 ho
 const DISABLED = "The resource and its dependents stop, and are skipped when the group starts.";
 
 const goTo = (page, name) => (location.hash = hrefOf(page, name));
-
-function entry(label, icon, title, call, options = {}) {
-  return { label, icon, danger: options.danger, run: () => confirm(title, () => call, { label, ...options }) };
-}
-
-// Shows the entries that are named in `prominent` as buttons, and the others in a menu.
-export function actionBar(subject, entries, prominent) {
-  const all = entries.filter(Boolean);
-  const asButton = ({ label, icon, run }) => button(label, run, { icon, subject });
-  return [
-    all.filter((each) => prominent.includes(each.label)).map(asButton),
-    menu(subject, all.filter((each) => !prominent.includes(each.label))),
-  ];
-}
 
 // Starting is offered unless all is online, and stopping unless all is offline and meant to be.
 function lifecycle(kind, { name, desired, observed, disabled }) {

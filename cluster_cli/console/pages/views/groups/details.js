@@ -2,8 +2,7 @@
 
 import { may } from "../../core/api.js";
 import { displayed, textOf } from "../../forms/values.js";
-import { alarm, button, cardWith, facts, h, pageHeader, patch, propertyName } from "../../widgets/index.js";
-import { none } from "./status.js";
+import { alarm, button, cardWith, facts, h, none, pageHeader, patch, propertyName } from "../../widgets/index.js";
 
 // A card with a button that opens an editor. Its accessible name is "Edit" and the title.
 export function editableCard(title, edit, ...parts) {

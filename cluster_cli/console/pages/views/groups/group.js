@@ -6,11 +6,11 @@ import { addResource } from "../../forms/new-resource.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
 import { editPreferredOwners } from "../../forms/relations.js";
 import {
-  Tabs, action, alarm, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment, nodeLink, notice,
-  pageHeader, patch, resourceLink, sentences, show, stat, table, toneOf,
+  Tabs, action, actionBar, alarm, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment,
+  nodeLink, none, notice, pageHeader, patch, resourceLink, sentences, show, stat, table, toneOf,
 } from "../../widgets/index.js";
 import { runningCard } from "../cluster/operations.js";
-import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
+import { groupActions, instanceActions, resourceActions } from "./actions.js";
 import { dependenciesCard } from "./dependencies.js";
 import { deployButton } from "./deploy.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
@@ -18,7 +18,7 @@ import { outageCard } from "./outage.js";
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
 import { loadRevisions, revisionOn, revisionsCard } from "./revisions.js";
-import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
+import { addressesOf, byNode, nodesOf, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
 import { tasksAmong, tasksCard } from "./tasks.js";
 
 const MAIN_POLICIES = ["Priority", "AutoFailbackType", "FailoverThreshold", "FailoverPeriod"];

@@ -3,11 +3,12 @@
 import { command, may } from "../../core/api.js";
 import { plural } from "../../core/format.js";
 import {
-  action, badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, pageHeader, patch, table,
+  action, actionBar, badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, none, pageHeader, patch,
+  table,
 } from "../../widgets/index.js";
-import { actionBar, groupActions } from "./actions.js";
+import { groupActions } from "./actions.js";
 import { deployButton } from "./deploy.js";
-import { addressesOf, byNode, marks, nodesOf, none, replicationOf, stateBadge, stateBadges } from "./status.js";
+import { addressesOf, byNode, marks, nodesOf, replicationOf, stateBadge, stateBadges } from "./status.js";
 
 const MATRIX_NODES_MAX = 6;
 const WIDE = matchMedia("(min-width: 1000px)");

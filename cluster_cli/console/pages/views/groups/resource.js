@@ -4,13 +4,13 @@ import { query } from "../../core/api.js";
 import { editProperties, editResourceSettings, loadCommon, loadPrivate } from "../../forms/properties.js";
 import { editDependencies, editPossibleOwners } from "../../forms/relations.js";
 import {
-  card, columns, facts, h, hrefOf, joined, nodeLink, pageHeader, patch, resourceLink, show,
+  actionBar, card, columns, facts, h, hrefOf, joined, nodeLink, none, pageHeader, patch, resourceLink, show,
 } from "../../widgets/index.js";
-import { actionBar, resourceActions } from "./actions.js";
+import { resourceActions } from "./actions.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
 import { OutputCard } from "./output.js";
 import { packageParts } from "./packages.js";
-import { nodesOf, none, problemsCard, stateBadges } from "./status.js";
+import { nodesOf, problemsCard, stateBadges } from "./status.js";
 import { taskDetails, tasksAmong } from "./tasks.js";
 
 const MAIN_ACTIONS = ["Start", "Stop", "Restart", "Run a command"];

@@ -1,15 +1,11 @@
 // Pieces that show the state of groups and resources, and their problems.
 
 import { ago, bytes, capitalized, duration } from "../../core/format.js";
-import {
-  TONE_ICONS, badge, cardWith, h, hrefOf, icon, joined, nodeLink, toneOf,
-} from "../../widgets/index.js";
+import { TONE_ICONS, badge, cardWith, h, hrefOf, icon, joined, nodeLink, none, toneOf } from "../../widgets/index.js";
 import { nextStep } from "./next-step.js";
 
 const PROBLEMS_OPEN = 4;
 const CAUSE_LENGTH_MAX = 200;
-
-export const none = (text = "None") => h("span.muted", text);
 
 // The observed state takes its colour from the health, so that a group that keeps failing is red while it is Pending.
 export function stateBadge(observed, health) {

@@ -2,8 +2,7 @@
 
 import { command, query } from "../../core/api.js";
 import { ago, capitalized, duration, plural } from "../../core/format.js";
-import { action, badge, cardWith, h, moment, nodeLink, resourceLink, stat, table } from "../../widgets/index.js";
-import { none } from "./status.js";
+import { action, badge, cardWith, h, moment, nodeLink, none, resourceLink, stat, table } from "../../widgets/index.js";
 
 const TONES = { running: "info", succeeded: "good", failed: "bad" };
 
