@@ -1,10 +1,10 @@
 // The entry point: signs in, then connects the live state to the frame and to the current page.
 
-import { drawFrame, startFrame } from "./core/frame.js";
 import { state, watch } from "./core/live.js";
-import { openPage, updatePage } from "./core/router.js";
 import { sessionStarted } from "./core/session.js";
-import { signInAtStart, takeTicket } from "./core/sign-in.js";
+import { drawFrame, startFrame } from "./shell/frame.js";
+import { openPage, updatePage } from "./shell/router.js";
+import { signInAtStart, takeTicket } from "./shell/sign-in.js";
 import { closeDialogs } from "./widgets/dialogs.js";
 
 await signInAtStart();

@@ -1,6 +1,6 @@
 // All pages. An entry with a title appears in the navigation; `parent` names the entry that a detail page belongs to.
 //
-// A view is a function (state, argument) that returns { content, draw, refresh, close }. See core/router.js.
+// A view is a function (state, argument) that returns { content, draw, refresh, close }. See shell/router.js.
 
 import { networks } from "./views/cluster/networks.js";
 import { node } from "./views/cluster/node.js";

@@ -1,9 +1,9 @@
 // Form controls, generated from the field descriptions of console/fields.py.
 
 import { capitalized } from "../core/format.js";
+import { MASK, displayed, entriesOf, fieldText, textOf } from "../core/values.js";
 import { checkbox, choice, field, fill, h, notice, propertyName } from "../widgets/index.js";
 import { Entries } from "./entries.js";
-import { MASK, displayed, entriesOf, fieldText, textOf } from "./values.js";
 
 const EXAMPLES = { ms: "30 s or 10 min", s: "30 s or 10 min", min: "2 h or -30 min", h: "6 h or 2 d" };
 const ON = ["1", "true", "yes", "on"];

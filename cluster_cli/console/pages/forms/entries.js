@@ -1,8 +1,8 @@
 // The field for a secret list, such as SecretEnvironment. It knows only the names of the items, and changes them one
 // by one.
 
+import { MASK } from "../core/values.js";
 import { button, checkbox, field, h } from "../widgets/index.js";
-import { MASK } from "./values.js";
 
 // Names of variables and files are exact. Those of headers and server settings are not.
 const EXACT_NAMES = /(environment|files)$/i;

@@ -1,12 +1,12 @@
 // The form for a new resource. Its fields come from the declaration of the chosen type.
 
 import { commandOn, post, query } from "../core/api.js";
+import { settingsOf } from "../core/values.js";
 import { alarm, choice, field, fill, h } from "../widgets/index.js";
 import { arranged, controlFor } from "./controls.js";
 import { openEditor } from "./editor.js";
 import { extraProperties } from "./extras.js";
 import { selection } from "./selection.js";
-import { settingsOf } from "./values.js";
 
 async function typeForm({ name, description, extensible, required_dependencies: required }) {
   const controls = (await post({ fields: ["type", name] })).map((spec) => controlFor(spec));

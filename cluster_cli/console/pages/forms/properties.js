@@ -2,10 +2,10 @@
 
 import { commandOn, post, query } from "../core/api.js";
 import { capitalized } from "../core/format.js";
+import { MASK, PRIVATE, settingsOf, shown, undeclared } from "../core/values.js";
 import { arranged, controlFor } from "./controls.js";
 import { openEditor } from "./editor.js";
 import { extraProperties } from "./extras.js";
-import { MASK, PRIVATE, settingsOf, shown, undeclared } from "./values.js";
 
 // Names are stored as they were typed, and their case does not matter.
 const lineOf = (lines, name) =>

@@ -1,10 +1,10 @@
 // Editors for preferred owners, possible owners and dependencies.
 
 import { commandOn, query } from "../core/api.js";
+import { shown } from "../core/values.js";
 import { field, h } from "../widgets/index.js";
 import { openEditor } from "./editor.js";
 import { selection } from "./selection.js";
-import { shown } from "./values.js";
 
 const namesOf = (answer) => answer.map((each) => each.name ?? each);
 const nodeNames = async () => namesOf(await query("Node", "status"));

@@ -18,7 +18,7 @@ const STILL_RUNNING = 997;
 // Options: `inputs` are fields that commands() reads, and `intro` is shown above them. `label` names the confirming
 // button, `back` the other one, and `done` is the message afterwards. The user must type the text `typed` to confirm.
 // `preview: false` is for changes that cannot be simulated. `unchanged` lists what the page showed (see
-// forms/values.js). then(reply) runs after the change. failed(error) may take over an error by returning true,
+// core/values.js). then(reply) runs after the change. failed(error) may take over an error by returning true,
 // which closes the dialog. `reason: false` is for commands that do not record one. accepted() runs as soon as the
 // change is made or its operation has started.
 export function confirm(title, commands, options = {}) {

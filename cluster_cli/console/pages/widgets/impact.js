@@ -2,7 +2,7 @@
 
 import { h } from "../core/dom.js";
 import { plural } from "../core/format.js";
-import { displayed, textOf } from "../forms/values.js";
+import { displayed, textOf } from "../core/values.js";
 import { icon } from "./icons.js";
 import { notice } from "./layout.js";
 import { joined, propertyName } from "./text.js";

@@ -1,10 +1,10 @@
 // The forms of fence devices. Their fields come from the metadata of the agent.
 
 import { commandOn, post, query } from "../../core/api.js";
+import { settingsOf } from "../../core/values.js";
 import { Control, arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
 import { editPrivateProperties } from "../../forms/properties.js";
-import { settingsOf } from "../../forms/values.js";
 import { alarm, choice, field, fill, h } from "../../widgets/index.js";
 
 const FIRST_AGENT = "fence_ipmilan";

@@ -2,10 +2,10 @@
 
 import { command, commandOn, may, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
+import { shown } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
 import { editPrivateProperties, editProperties } from "../../forms/properties.js";
 import { selection } from "../../forms/selection.js";
-import { shown } from "../../forms/values.js";
 import {
   actionBar, badge, button, card, cardWith, confirm, facts, field, h, joined, nodeLink, none, pageHeader, patch, show,
   table,

@@ -2,8 +2,8 @@
 
 import { commandOn, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
+import { shown } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
-import { shown } from "../../forms/values.js";
 import { checkbox, field, h, table } from "../../widgets/index.js";
 import { editableCard } from "../groups/details.js";
 

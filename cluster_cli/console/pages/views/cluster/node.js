@@ -2,8 +2,8 @@
 
 import { query } from "../../core/api.js";
 import { capitalized, plural } from "../../core/format.js";
+import { textOf } from "../../core/values.js";
 import { editProperties } from "../../forms/properties.js";
-import { textOf } from "../../forms/values.js";
 import {
   actionBar, alarm, badge, card, cardWith, columns, facts, groupLink, h, joined, link, none, notice, pageHeader, patch,
   show, stat, table,

@@ -2,9 +2,9 @@
 
 import { command, may, query } from "../../core/api.js";
 import { capitalized, duration } from "../../core/format.js";
+import { undeclared } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
 import { propertyControls } from "../../forms/properties.js";
-import { undeclared } from "../../forms/values.js";
 import {
   action, badge, button, card, cardWith, facts, h, joined, link, moment, nodeLink, notice, pageHeader, patch, show, table,
 } from "../../widgets/index.js";

@@ -1,8 +1,8 @@
 // The forms that change the quorum mode and the witness.
 
 import { command } from "../../core/api.js";
+import { shown } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
-import { shown } from "../../forms/values.js";
 import { choice, field, fill, h } from "../../widgets/index.js";
 
 // The key in MODES for a quorum type of the health report, such as "majority node set".

@@ -1,7 +1,7 @@
 // Pieces that the pages of a group and of a resource share.
 
 import { may } from "../../core/api.js";
-import { displayed, textOf } from "../../forms/values.js";
+import { displayed, textOf } from "../../core/values.js";
 import { alarm, button, cardWith, facts, h, none, pageHeader, patch, propertyName } from "../../widgets/index.js";
 
 // A card with a button that opens an editor. Its accessible name is "Edit" and the title.

@@ -2,7 +2,7 @@
 
 import { command, may, post, query, run } from "../../core/api.js";
 import { timeText } from "../../core/format.js";
-import { displayed } from "../../forms/values.js";
+import { displayed } from "../../core/values.js";
 import {
   badge,
   button,

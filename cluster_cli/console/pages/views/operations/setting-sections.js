@@ -2,10 +2,10 @@
 // The service checks the values; see clussvc/model/user_input/known_settings.py.
 
 import { query } from "../../core/api.js";
+import { MASK, textOf, undeclared } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
 import { extraProperties } from "../../forms/extras.js";
 import { propertyForm } from "../../forms/properties.js";
-import { MASK, textOf, undeclared } from "../../forms/values.js";
 
 const ASK = ["Cluster", "private"];
 const LOG_LEVELS = [

@@ -1,8 +1,8 @@
 // The Settings page: the cluster's properties, maintenance mode, notifications and upgrades.
 
 import { command, may, query } from "../../core/api.js";
+import { PRIVATE, displayed, shown } from "../../core/values.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
-import { PRIVATE, displayed, shown } from "../../forms/values.js";
 import {
   action,
   badge,

@@ -1,11 +1,11 @@
 // The frame around every page: the navigation, the account, and the bar with the health and the age of the data.
 
+import { ago, plural } from "../core/format.js";
+import { state } from "../core/live.js";
+import { session } from "../core/session.js";
 import { PAGES } from "../registry.js";
 import { badge, button, fill, h, icon, patch } from "../widgets/index.js";
-import { ago, plural } from "./format.js";
-import { state } from "./live.js";
 import { currentRoute } from "./router.js";
-import { session } from "./session.js";
 import { signOut } from "./sign-in.js";
 
 const element = (selector) => document.querySelector(selector);

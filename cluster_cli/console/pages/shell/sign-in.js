@@ -1,8 +1,8 @@
 // Signing in and out. The sign-in dialog covers the page without replacing it, so that open forms keep their input.
 
+import { send } from "../core/api.js";
+import { askOtherTabs, browserId, leaveInAllTabs, session, sessionStarted, startSession } from "../core/session.js";
 import { alarm, codeBlock, field, fill, form, h, submitButton } from "../widgets/index.js";
-import { send } from "./api.js";
-import { askOtherTabs, browserId, leaveInAllTabs, session, sessionStarted, startSession } from "./session.js";
 
 const TICKET = "#ticket=";
 const problem = h("div");

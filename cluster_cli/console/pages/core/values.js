@@ -1,6 +1,6 @@
 // Conversion between property values, the text of a form field, and the settings of a command.
 
-import { capitalized, exactly } from "../core/format.js";
+import { capitalized, exactly } from "./format.js";
 
 export const MASK = "***";
 export const PRIVATE = "Parameters/";

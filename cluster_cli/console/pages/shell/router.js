@@ -3,9 +3,9 @@
 // A view returns its `content` and up to three functions. draw() runs at once on every change. refresh() may send
 // requests; it runs after a change, but never twice at once. close() runs when the user leaves the page.
 
+import { state } from "../core/live.js";
 import { PAGES } from "../registry.js";
 import { pageHash } from "../widgets/tabs.js";
-import { state } from "./live.js";
 
 const REFRESH_GAP_MS = 100;
 let page = null;
