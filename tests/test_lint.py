@@ -18,7 +18,7 @@ from packaging.utils import canonicalize_name
 ROOT = Path(__file__).resolve().parent.parent
 SOURCE = ("clussvc", "cluster_cli", "resource_scripts")
 MODULES_PER_DIRECTORY_MAX = 22
-UNLINTED_SCRIPTS_MAX = 68
+UNLINTED_SCRIPTS_MAX = 10
 
 
 def assert_succeeds(*command):

@@ -14,7 +14,8 @@ addEventListener("hashchange", (event) => {
   if (takeTicket(new URL(event.oldURL).hash) || !state.health) return;
   // A page depends on the user's role, so it cannot be built while the sign-in dialog is open.
   if (closeDialogs()) sessionStarted().then(openPage);
-  else history.pushState(null, "", event.oldURL); // Back cannot be cancelled, so the page's address is added again.
+  // Back cannot be cancelled, so the page's address is added again.
+  else globalThis.history.pushState(null, "", event.oldURL);
 });
 
 watch(() => {

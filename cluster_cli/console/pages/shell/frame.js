@@ -8,7 +8,7 @@ import { badge, button, fill, h, icon, patch } from "../widgets/index.js";
 import { currentRoute } from "./router.js";
 import { signOut } from "./sign-in.js";
 
-const element = (selector) => document.querySelector(selector);
+const element = (selector) => globalThis.document.querySelector(selector);
 let headline = "";
 
 export function startFrame() {
@@ -28,10 +28,10 @@ export function drawFrame() {
   drawNavigation();
   drawAccount();
   drawBar();
-  for (const each of document.querySelectorAll("#alarm, .dialog-warning")) fill(each, warning());
+  for (const each of globalThis.document.querySelectorAll("#alarm, .dialog-warning")) fill(each, warning());
   element("main").classList.toggle("stale", Boolean(state.error));
   if (!health) return;
-  document.title = `${cluster.name}: ${state.error ? "no connection" : health.headline}`;
+  globalThis.document.title = `${cluster.name}: ${state.error ? "no connection" : health.headline}`;
   fill(element("#cluster"), cluster.name);
   // Screen readers announce changes of the headline. The first one would only repeat the page's heading.
   if (headline && headline !== health.headline) fill(element("#announcement"), health.headline);

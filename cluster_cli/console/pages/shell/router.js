@@ -22,12 +22,12 @@ export function currentRoute() {
 
 export function openPage() {
   const { entry, argument } = currentRoute();
-  const main = document.querySelector("main");
+  const main = globalThis.document.querySelector("main");
   page?.close?.();
   page = entry.view(state, argument);
   main.replaceChildren(...page.content.flat().filter(Boolean));
   main.focus({ preventScroll: true });
-  scrollTo(0, 0);
+  globalThis.scrollTo(0, 0);
   dispatchEvent(new Event("page-opened"));
   update(page);
 }

@@ -19,7 +19,7 @@ async function enter(proof) {
 export function takeTicket(hash) {
   if (!location.hash.startsWith(TICKET)) return false;
   const ticket = location.hash.slice(TICKET.length);
-  history.replaceState(null, "", hash || "#overview");
+  globalThis.history.replaceState(null, "", hash || "#overview");
   return enter({ ticket });
 }
 
@@ -74,18 +74,19 @@ function linkForm() {
 async function showSignIn({ error, passwords }) {
   fill(problem, error && alarm(error));
   if (shown) return;
+  const hasOpenForm = globalThis.document.querySelector("dialog, main form");
   shown = h(
     "dialog.sign-in",
     { "aria-label": "Sign in", oncancel: (event) => event.preventDefault() },
     h("img", { src: "icon.svg", alt: "", width: 44, height: 44 }),
     h("h1", "Sign in to the cluster"),
     problem,
-    document.querySelector("dialog, main form") && h("p", "Your input is kept. You can continue after signing in."),
+    hasOpenForm && h("p", "Your input is kept. You can continue after signing in."),
     passwords && passwordForm(),
     linkForm(),
   );
   shown.onclose = () => session() || shown.showModal();
-  document.body.append(shown);
+  globalThis.document.body.append(shown);
   shown.showModal();
   await sessionStarted();
   shown.onclose = null; // The event comes later, when this session may have ended too.

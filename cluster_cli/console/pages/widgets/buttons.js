@@ -52,21 +52,21 @@ function openMenu(opener, items) {
   const onkeydown = (event) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     const buttons = [...list.children];
-    if (step) buttons.at((buttons.indexOf(document.activeElement) + step) % buttons.length).focus();
+    if (step) buttons.at((buttons.indexOf(globalThis.document.activeElement) + step) % buttons.length).focus();
     else if (event.key === "Escape" || event.key === "Tab") close();
     else return;
     event.preventDefault();
   };
   const ontoggle = (event) => event.newState === "closed" && list.remove();
   const list = h("div.menu", { popover: "auto", role: "menu", onkeydown, ontoggle }, items.map(item));
-  document.querySelector("#column").append(list);
+  globalThis.document.querySelector("#column").append(list);
   list.showPopover();
   placeBeside(list, opener.getBoundingClientRect());
   list.firstChild.focus();
 }
 
 function placeBeside(list, { top, bottom, right }) {
-  const fitsBelow = bottom + list.offsetHeight + 8 < innerHeight;
+  const fitsBelow = bottom + list.offsetHeight + 8 < globalThis.innerHeight;
   list.style.top = `${Math.max(8, fitsBelow ? bottom + 4 : top - list.offsetHeight - 4)}px`;
   list.style.left = `${Math.max(8, right - list.offsetWidth)}px`;
 }

@@ -29,7 +29,7 @@ export function highlighted(text, words) {
 
 export function codeBlock(text) {
   const copy = async ({ currentTarget }) => {
-    getSelection().selectAllChildren(currentTarget.previousSibling);
+    globalThis.getSelection().selectAllChildren(currentTarget.previousSibling);
     await navigator.clipboard.writeText(text).catch(() => {}); // If this is refused, the text is at least selected.
   };
   return h("div.code", h("pre", text), button("Copy", copy, { icon: "copy", iconOnly: true, kind: "ghost" }));
