@@ -155,7 +155,9 @@ def run_trial(program: str, subject: str) -> str:
         return str(error)
     if trial.returncode == 0 and trial.stdout.endswith(subject):
         return ""
-    reason = masking.redactor().redact(trial.stderr.strip()).rpartition("\n")[2][:500]
+    output = trial.stderr.strip()
+    last_line_start = output.rfind("\n") + 1
+    reason = masking.redactor_for_cuts().excerpt(output, last_line_start, min(last_line_start + 500, len(output)))
     return reason or f"the process exited with status {trial.returncode}"
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+import clussvc
 from clussvc.model.security.redaction import Redactor
 from clussvc.monitor.fencing.agent_run import run_agent
 from clussvc.plugin.masking import head, last_line, read_tail, tail
@@ -96,7 +97,7 @@ def test_the_end_of_a_patch_log_has_no_part_of_a_secret(tmp_path):
 
 
 def test_what_a_program_printed_is_not_cut_by_a_slice():
-    root = Path(masking.__file__).parent
+    root = Path(clussvc.__file__).parent
     sliced = []
     for path in (*root.rglob("*.py"), *root.parent.glob("resource_scripts/*.py")):
         source = path.read_text()
