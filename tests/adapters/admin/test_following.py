@@ -7,6 +7,7 @@ import shutil
 import threading
 import time
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -86,6 +87,15 @@ def test_a_wait_leaves_a_node_that_hangs(faulty):
         faulty.fault = "hangs"
 
         assert "done" == client.wait_for("group offline", "Cluster Group", limit_s=20)["progress"]
+
+
+def test_a_read_of_a_package_leaves_a_node_that_hangs(faulty, monkeypatch):
+    """A user's program has not imported the package's declarations, so it learns from the node what it may repeat."""
+    with connect("DEMO") as client:
+        monkeypatch.setattr("clussvc.admin.client.api", SimpleNamespace(find=lambda *_: None))
+        faulty.fault = "hangs"
+
+        assert [] == client.call("Task", "status")
 
 
 def test_the_client_stays_if_no_node_has_quorum(faulty, place):
