@@ -6,6 +6,7 @@ from typing import Final
 
 from clussvc.model.user_input.text import readable
 from clussvc.plugin import masking
+from clussvc.system.masking import redactor
 
 LAST_LINES: Final = 4
 LINE_SEPARATOR: Final = " | "
@@ -16,7 +17,7 @@ LENGTH_MAX: Final = 270
 def with_output(failure: str, output: str, *, length_max: int = LENGTH_MAX) -> str:
     """Append as many of the last words of the output as fit. The cause is often in the line before the last one."""
     # Secrets are masked before the text is cut, because a part of one would no longer be recognised.
-    masked = masking.redactor().redact(readable(output)) if output else ""
+    masked = redactor().redact(readable(output)) if output else ""
     lines = [" ".join(line.split()) for line in masked.splitlines() if line.strip()][-LAST_LINES:]
     room = length_max - len(failure) - len(": ...")
     if not lines or room <= 0:
