@@ -31,6 +31,8 @@ PRELOADED = ("clussvc.service.daemon", "clussvc.setup.bootstrap", "clussvc.servi
 NAMESPACES = ("net", "pid", "uts", "ipc", "mnt")
 PR_SET_PDEATHSIG = 1
 REQUEST_BYTES_MAX = 1 << 17
+COMMAND_LINE_ROOM = " " * 4096
+"""An argument of the fork server, which makes room for the command line of each program."""
 
 
 class Started:
@@ -92,7 +94,7 @@ def _loader(release):
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
         root = release or Path(__file__).parents[1]
-        program = [sys.executable, "-P", __file__]
+        program = [sys.executable, "-P", __file__, COMMAND_LINE_ROOM]
         process = subprocess.Popen(program, stdin=theirs, cwd=root, env=environment(PYTHONPATH=str(root)))
     atexit.register(lambda: (ours.close(), process.wait()))
     return ours
@@ -143,6 +145,15 @@ def _serve():
     sys.path[1:1] = [each for each in os.environ.get("PYTHONPATH", "").split(os.pathsep) if each not in ("", *sys.path)]
     sys.argv[1:] = request["words"]
     sys.orig_argv = [sys.executable, "-m", PROGRAM, *request["words"]]
+    _show_command_line(sys.orig_argv)
+
+
+def _show_command_line(words):
+    """Overwrite what /proc shows as the command line. An in-place restart finds the node file there."""
+    start, end = map(int, Path("/proc/self/stat").read_text().rpartition(")")[2].split()[45:47])
+    line = b"\0".join(map(os.fsencode, words))
+    if len(line) < end - start:
+        ctypes.memmove(start, line.ljust(end - start, b"\0"), end - start)
 
 
 def _wait_outside(machine, status_pipe):
