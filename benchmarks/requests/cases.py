@@ -12,7 +12,7 @@ from clussvc.api.requests import QueryType, plain
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import POLL, REQUEST
 from clussvc.model.properties.common import PROPERTIES
-from clussvc.model.user_input.known_settings import SETTINGS
+from clussvc.model.properties.settings import SETTINGS
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.resources.manifests import PACKAGES
 from clussvc.state.object_values import ALTERNATIVES, FILES, POSSIBLE_OWNERS

@@ -25,6 +25,7 @@ from clussvc.model.objects.resources import Resource
 from clussvc.model.properties.common import PropertyDef, find_property
 from clussvc.model.properties.conversion import as_number
 from clussvc.model.properties.reading import kind_of
+from clussvc.model.properties.settings import find_setting
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration
 from clussvc.model.security.access_lists import SECURITY, edited
@@ -32,7 +33,6 @@ from clussvc.model.security.secrets import MASK, looks_secret, with_secrets_kept
 from clussvc.model.settings import parse_profile
 from clussvc.model.user_input import units
 from clussvc.model.user_input.channel_settings import HEADERS
-from clussvc.model.user_input.known_settings import FLAG_SETTINGS
 from clussvc.model.user_input.units import FLAGS
 
 _KINDS = {
@@ -72,7 +72,7 @@ def _common_value(one: Assigned, definition: PropertyDef) -> PropertyValue:
         return f"{units.parse(one.text, 'ms')}ms"
     if definition.form == "flag":
         one = _as_flag(one, FLAGS | DESIRED_STATES if definition.attribute == "persistent_state" else FLAGS)
-    return _value(_in_stored_unit(one, units.COMMON.get(definition.name.casefold(), units.PLAIN)), definition.kind)
+    return _value(_in_stored_unit(one, definition.quantity), definition.kind)
 
 
 def _as_flag(one: Assigned, words: Mapping[str, int]) -> Assigned:
@@ -170,10 +170,10 @@ def _whole_changes(
 
 def _as_declared(one: Assigned, info: TypeDeclaration | None, *, of_cluster: bool) -> Assigned:
     """Convert the durations, sizes and flags among the private properties. Raises ValueError."""
-    if of_cluster and one.name.casefold() in FLAG_SETTINGS:
-        return _as_flag(one, FLAGS)
+    if of_cluster and (setting := find_setting("cluster", one.name)):
+        return _as_flag(one, FLAGS) if setting.syntax == "flag" else _in_stored_unit(one, setting.quantity)
     if info is None or (declared := info.property_named(one.name)) is None:
-        return _in_stored_unit(one, units.SETTINGS.get(one.name.casefold(), units.PLAIN)) if of_cluster else one
+        return one
     if declared.kind == "D" and declared.maximum == 1:
         return _as_flag(one, FLAGS)
     return _in_stored_unit(one, units.Quantity(info.unit_of(declared)))

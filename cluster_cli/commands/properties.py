@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.api.support.owners import Owner
+from clussvc.model.properties.common import QUANTITIES, is_writable
 from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import split_entry
@@ -117,7 +118,7 @@ class Properties:
         quantities = self._private_quantities() if private else {}
         return [
             {**row, "private": is_private, "text": _text(row["value"], known.get(row["name"].casefold()))}
-            for is_private, rows, known in ((False, self._common_rows(), units.COMMON), (True, private, quantities))
+            for is_private, rows, known in ((False, self._common_rows(), QUANTITIES), (True, private, quantities))
             for row in rows
         ]
 
@@ -155,7 +156,7 @@ class Properties:
         self._refuse_misspellings([one.name for one in own])
         read = secret_values.read_files(secret_files, (one.name for one in own))
         values = Values(
-            converted(shared, units.COMMON),
+            converted(shared, QUANTITIES),
             [*converted(own, self._private_quantities() if has_units(own) else {}), *read],
             [*secret, *(one.name for one in read)],
         )
@@ -226,7 +227,7 @@ class Properties:
         writable = {row["name"].casefold() for row in self._common_rows() if not row["read_only"]}
         if self._kind in ("resource", "fence") or all(name.casefold() in writable for name in names):
             return lambda name: name.casefold() in writable
-        from clussvc.model.user_input.known_settings import SETTINGS
+        from clussvc.model.properties.settings import SETTINGS
 
         private = [*SETTINGS.get(self._kind, ()), *(row["name"] for row in self._private_rows())]
         known = {name.casefold() for name in private} - writable
@@ -239,9 +240,12 @@ class Properties:
         return self._session.call(self._owner.properties(private=True))
 
     def _private_quantities(self) -> Mapping[str, units.Quantity]:
-        if self._kind != "resource":
-            return units.SETTINGS if self._kind == "cluster" else {}
-        return quantities_of_type(self._session, self._type())
+        if self._kind == "resource":
+            return quantities_of_type(self._session, self._type())
+        from clussvc.model.properties.settings import SETTINGS
+
+        settings = SETTINGS.get(self._kind, {}).values()
+        return {setting.name.casefold(): setting.quantity for setting in settings if setting.quantity != units.PLAIN}
 
     def _type(self) -> str:
         return str(self._session.call(api.resource.status(*self._name))[0]["type"])
@@ -296,34 +300,12 @@ def of_new_object(
 ) -> Values:
     """Split the settings of an object that is being created into common and private properties."""
     refuse_repetitions(settings)
-    shared = [one for one in settings if is_common_name(kind, one.name)]
+    shared = [one for one in settings if is_writable(kind, one.name)]
     own = [*(one for one in settings if one not in shared), *parameters]
     refuse_repetitions(own)
     read = secret_values.read_files(secret_files, (one.name for one in own))
     private = converted(own, quantities() if has_units(own) else {})
-    return Values(converted(shared, units.COMMON), [*private, *read], [*secret, *(one.name for one in read)])
-
-
-def is_common_name(kind: str, name: str) -> bool:
-    """Return whether an object of that kind has a common property of that name that can be set."""
-    return name.casefold() in WRITABLE[kind].casefold().split()
-
-
-WRITABLE: Final = {
-    "group": "Description PersistentState FailoverThreshold FailoverPeriod AutoFailbackType FailbackWindowStart "
-    "FailbackWindowEnd AntiAffinityClassNames GroupType MaxInstances FailbackDelay FailoverDelay SuspendTimeout "
-    "FailoverOrder FailoverFollows Priority Uses StrictAntiAffinity FirmDependencies FirmLocalDependencies "
-    "SoftDependencies SoftLocalDependencies NodeConditions PreferredSite SiteFailover SecretProperties "
-    "MinHealthyTime RecoveryTime QuorumRequired",
-    "resource": "Description SeparateMonitor PersistentState LooksAlivePollInterval IsAlivePollInterval RestartAction "
-    "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled RequiredMounts "
-    "FencingRequired SecretProperties",
-    "fence": "Description Action Order Timeout Verify Enabled SecretProperties",
-}
-"""The common properties that can be given at creation, when there is no object to query yet.
-
-A test compares this with the property definitions, which take too long to import.
-"""
+    return Values(converted(shared, QUANTITIES), [*private, *read], [*secret, *(one.name for one in read)])
 
 
 def _text(value: object, quantity: units.Quantity | None) -> str:

@@ -75,7 +75,7 @@ class Names:
 
     def private_properties(self, kind: str, name: str | None, type_name: str | None = None) -> list[str]:
         """Return the private properties that an object has, or that its type or the product knows."""
-        from clussvc.model.user_input.known_settings import SETTINGS
+        from clussvc.model.properties.settings import SETTINGS
 
         subject = () if kind == "cluster" else (name or "",)
         present = self._query(Owner(kind, subject).properties(private=True)) if kind in _SERVED and all(subject) else []

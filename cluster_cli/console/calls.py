@@ -13,6 +13,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from clussvc.api.support.arguments import LIST_FORMAT, Assigned
+from clussvc.model.properties.common import is_writable
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret, masked_text
 from clussvc.model.user_input.programs import split_entry
 from clussvc.plugin.commands import secret_values
@@ -126,7 +127,7 @@ class Call:
 
     def _is_plain_setting(self, parameter: Parameter, value: Any) -> bool:
         """Return whether a private property can do without --parameter, because no common one has its name."""
-        return parameter is properties.PARAMETERS and not properties.is_common_name(self.command.path[0], value.name)
+        return parameter is properties.PARAMETERS and not is_writable(self.command.path[0], value.name)
 
 
 def _setting(given: Mapping[str, Any]) -> Assigned:

@@ -1,4 +1,4 @@
-"""Form fields, derived from property tables, type declarations and templates.
+"""Form fields, derived from the declarations of properties, settings, types and templates.
 
 A declaration has a kind, a range and a description. Units are those of the Linux-style commands. The meanings of small
 numbers are read from the description, which follows the convention "0: never. 1: always.". An access
@@ -13,6 +13,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final, Literal
 
 from clussvc import api
+from clussvc.model.properties import settings
 from clussvc.model.properties.common import PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
@@ -29,58 +30,14 @@ _NUMBERED: Final = re.compile(r"(?:^|(?<=\. ))(\d): (.+?)\.(?= \d: |$)")
 _WORD_OPTION: Final = re.compile(r"(?:^|(?<=\. ))([a-z]+): ")
 _WORD_LIST: Final = re.compile(r"([a-z_]+(?:, [a-z_]+)*),? or ([a-z_]+)(?::|$)")
 _CHOICES_MAX: Final = 5
-_SET_BY_ACTIONS: Final = ("PersistentState", "MaintenanceMode")
-"""Common properties that the console changes with buttons, not in a form."""
-_LABELS: Final = {
-    "TimingProfile": "Failure detection",
-    "MinimumLease": "Shortest lease",
-    "MaximumLease": "Longest lease",
-    "TimingQuietPeriod": "Quiet time before a shorter lease",
-    "TimeZone": "Time zone",
-    "UtcOffsetMinutes": "Time zone offset",
-    "DynamicVotes": "Adjust votes automatically",
-    "FencingRequired": "Wait for fencing",
-    "FencingDelay": "Silence before a node is fenced",
-    "FencingTieBreaker": "Fencing breaks a tie of two nodes",
-    "FencingTieDelay": "Head start of the preferred node",
-    "QuarantineThreshold": "Failures before quarantine",
-    "QuarantinePeriod": "Period for counting failures",
-    "QuarantineDuration": "Length of a quarantine",
-    "NodeWeight": "May vote",
-    "PreferredSite": "Preferred site",
-    "SiteFailover": "Failover to another site",
-    "FirmDependencies": "Needs these groups",
-    "FirmLocalDependencies": "Needs these groups on its node",
-    "SoftDependencies": "Prefers to start after",
-    "SoftLocalDependencies": "Prefers the node of",
-    "NodeConditions": "Conditions on node attributes",
-    "StrictAntiAffinity": "Strict anti-affinity classes",
-    "Uses": "Capacity that it uses",
-    "FailoverThreshold": "Maximum failovers",
-    "FailoverPeriod": "Period for counting failovers",
-    "AutoFailbackType": "Fail back automatically",
-    "FailbackWindowStart": "First hour for failback",
-    "FailbackWindowEnd": "Hour at which failback ends",
-    "AntiAffinityClassNames": "Anti-affinity classes",
-    "GroupType": "Kind of group",
-    "MaxInstances": "Maximum instances",
-    "FailbackDelay": "Wait before failback",
-    "FailoverDelay": "Wait before failover",
-    "QuorumRequired": "Quorum required",
-    "RecoveryTime": "Recovery time objective",
-    "SuspendTimeout": "Longest suspension",
-    "MinHealthyTime": "Minimum healthy time",
-    "SeparateMonitor": "Own monitor process",
-    "LooksAlivePollInterval": "Quick check interval",
-    "IsAlivePollInterval": "Thorough check interval",
-    "RestartAction": "After a failure",
-    "RestartThreshold": "Maximum restarts",
-    "RestartPeriod": "Period for counting restarts",
-    "RetryPeriodOnFailure": "Wait before retrying",
-    "PendingTimeout": "Start and stop timeout",
-    "RequiredMounts": "Required mount points",
+_CONTROLS: Final[Mapping[settings.Syntax, Control]] = {
+    "flag": "flag",
+    "number": "number",
+    "list": "list",
+    "password": "secret",
+    "headers": "entries",
 }
-"""Readable names of common properties, which are shown beside their real names."""
+"""The control for each syntax of a setting that is not edited as a text or a choice."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,7 +69,8 @@ class Field:
 
 def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]]:
     """Return all templates (``kind`` "template"), all resource types ("types"), the fields of the type ``name``
-    ("type"), or the fields of the common properties of a kind of object.
+    ("type"), those of the settings of the kind of object ``name`` ("settings"), those of patching ("patching"), or
+    those of the common properties of a kind of object.
     """
     if kind == "template":
         PACKAGES.installed(fresh=True)
@@ -124,8 +82,13 @@ def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]
     if kind == "type":
         (declaration,) = session.call(api.resource_type.types(name))
         return [asdict(private_field(each)) for each in declaration["private"]]
+    if kind == "settings":
+        return _settings_of(name)
+    if kind == "patching":
+        declared = settings.PATCH_SCHEDULE if name == "schedule" else settings.PATCH_RUN
+        return [{**asdict(setting_field(setting)), "option": setting.option} for setting in declared]
     level = session.call(api.cluster.version())["level"]
-    editable = (each for each in PROPERTIES[kind] if not each.read_only and each.name not in _SET_BY_ACTIONS)
+    editable = (each for each in PROPERTIES[kind] if not each.read_only and each.in_forms)
     return [asdict(common_field(each)) for each in editable if each.level <= level]
 
 
@@ -136,8 +99,30 @@ def common_field(known: PropertyDef) -> Field:
         made = Field(name=known.name, control="choice", help=known.doc, default=known.default, choices=choices)
     else:
         made = _field(known.name, known.kind, known.doc, known.default, known.maximum)
-    quantity = units.COMMON.get(known.name.casefold(), units.PLAIN)
-    return replace(_with_quantity(made, quantity), label=_LABELS.get(known.name, ""))
+    return replace(_with_quantity(made, known.quantity), label=known.label)
+
+
+def _settings_of(kind: str) -> list[dict[str, Any]]:
+    """Return the fields of the settings of a kind of object. Those of the cluster have the title of their section."""
+    sections = settings.SECTIONS if kind == "cluster" else {"": tuple(settings.SETTINGS[kind].values())}
+    return [
+        {**asdict(setting_field(setting)), "section": title}
+        for title, section in sections.items()
+        for setting in section
+    ]
+
+
+def setting_field(setting: settings.Setting) -> Field:
+    """Describe a setting."""
+    return Field(
+        name=setting.name,
+        control="choice" if setting.choices else _CONTROLS.get(setting.syntax, "text"),
+        label=setting.label,
+        help=setting.doc if setting.form_help is None else setting.form_help,
+        unit=setting.quantity.unit,
+        default=setting.default,
+        choices=setting.choices,
+    )
 
 
 def private_field(declared: Mapping[str, Any]) -> Field:

@@ -10,23 +10,12 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import Shown
 from clussvc.model.properties.common import PROPERTIES, find_property
+from clussvc.model.properties.settings import find_setting
 from clussvc.model.security.mask import MASK
-from clussvc.model.user_input import units
 from clussvc.plugin.commands.session import Session
-from cluster_cli.console.fields import Field, common_field, private_field
+from cluster_cli.console.fields import Field, common_field, private_field, setting_field
 
 PRIVATE: Final = "Parameters/"
-_LOG_LEVELS: Final = tuple(enumerate(("critical", "error", "warning", "info", "debug")))
-_SETTINGS: Final = {
-    each.name.casefold(): each
-    for each in (
-        Field(name="ClusterLogSize", control="number", unit=units.SETTINGS["clusterlogsize"].unit),
-        Field(name="ClusterLogLevel", control="choice", choices=_LOG_LEVELS),
-        Field(name="ConsolePasswords", control="flag"),
-        Field(name="HttpApi", control="flag"),
-    )
-}
-"""The cluster's private properties whose numbers are not shown as they are."""
 
 
 def by_item(
@@ -63,6 +52,14 @@ def _is_new_or_deleted(change: Mapping[str, Any]) -> bool:
     return change["name"] in ("Name", "NodeName") and None in (change["old"], change["new"])
 
 
+def _setting_field(name: str) -> Field | None:
+    """Return the field of a setting of the cluster whose numbers are not shown as they are."""
+    setting = find_setting("cluster", name)
+    if setting is None or not (setting.syntax in ("flag", "choice") or setting.quantity.unit):
+        return None
+    return setting_field(setting)
+
+
 class _FieldFinder:
     """Finds the fields of changed values. It queries the resources and their types at most once."""
 
@@ -76,7 +73,7 @@ class _FieldFinder:
             return common_field(known) if known else None
         name = name.removeprefix(PRIVATE).casefold()
         if kind == "cluster":
-            return _SETTINGS.get(name)
+            return _setting_field(name)
         if kind != "resource" or not any(str(change[key]).isdecimal() for key in ("old", "new")):
             return None
         declared = self._declarations.get(change["object"], ())

@@ -18,7 +18,7 @@ import yaml
 
 from clussvc.api.support.sizes import check_document, require_size
 from clussvc.model.errors import ClusterError
-from clussvc.model.user_input import units
+from clussvc.model.properties.common import QUANTITIES
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.text import STANDARD_INPUT, NotUtf8, read_text
 from clussvc.model.win32 import Win32
@@ -286,7 +286,7 @@ class _Reader:
         if not literal and isinstance(node, yaml.ScalarNode) and name.casefold() == _TIMEOUT.casefold():
             text = self._text(node)
             try:
-                units.COMMON[name.casefold()].require_unit(text)
+                QUANTITIES[name.casefold()].require_unit(text)
             except ValueError as error:
                 raise ValueError(f"line {node.start_mark.line + 1}: {name}: {error}") from None
         if literal or isinstance(node, yaml.ScalarNode):

@@ -16,9 +16,9 @@ from clussvc.api.support.arguments import AMOUNTS
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config
 from clussvc.model.properties.common import PROPERTIES, PropertyDef
+from clussvc.model.properties.settings import SETTINGS
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import units
-from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.units import DWORD_MAX, FLAGS
 from clussvc.state import object_values
@@ -119,7 +119,7 @@ def _parameters_of(info: TypeDeclaration) -> Plain:
 
 
 def _common(definition: PropertyDef) -> Plain:
-    quantity = units.COMMON.get(definition.name.casefold(), units.PLAIN)
+    quantity = definition.quantity
     value: Plain
     if definition.form == "flag":
         value = _flag(*(DESIRED_STATES if definition.name == layout.WISH else ()))

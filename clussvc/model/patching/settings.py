@@ -8,12 +8,13 @@ from typing import Any, Final
 
 from clussvc.model.config import Config
 from clussvc.model.patching.schedule import Schedule, parse_schedule, parse_zone
+from clussvc.model.properties.constants import REBOOT_POLICIES
+from clussvc.model.properties.settings import PATCH_RUN, PATCH_SCHEDULE, Setting, Syntax
 from clussvc.model.user_input import units
 
 COMMAND_LENGTH_MAX: Final = 8_000
 TIMEOUT_S_MAX: Final = 7 * 86_400
-REBOOT_POLICIES: Final = ("if-needed", "always", "never")
-SCHEDULE_SETTINGS: Final = ("PatchSchedule", "PatchTimeZone")
+SCHEDULE_SETTINGS: Final = tuple(setting.name for setting in PATCH_SCHEDULE)
 
 
 def _command(text: str) -> str:
@@ -35,40 +36,16 @@ def _timeout_s(text: str) -> int:
     return seconds
 
 
-_RUN_SETTINGS: Final[Mapping[str, tuple[str, Callable[[str], Any], str]]] = {
-    "PatchCommand": ("command", _command, ""),
-    "PatchBefore": ("before", _command, ""),
-    "PatchAfter": ("after", _command, ""),
-    "PatchReboot": ("reboot", _policy, "if-needed"),
-    "PatchUpdateTimeout": ("update_timeout_s", _timeout_s, "1h"),
-    "PatchLockTimeout": ("lock_timeout_s", _timeout_s, "5min"),
-    "PatchRebootTimeout": ("reboot_timeout_s", _timeout_s, "30min"),
-    "PatchHealthTimeout": ("health_timeout_s", _timeout_s, "30min"),
+PARSERS: Final[Mapping[Syntax, Callable[[str], Any]]] = {
+    "shell-command": _command,
+    "reboot-policy": _policy,
+    "timeout": _timeout_s,
+    "schedule": parse_schedule,
+    "time-zone": parse_zone,
 }
-"""The field, the parser and the default of each setting that a single run may override."""
+"""For each syntax of these settings, a function that raises ValueError for a bad value."""
 
-PARSERS: Final[Mapping[str, Callable[[str], object]]] = {
-    **{name: parse for name, (_, parse, _) in _RUN_SETTINGS.items()},
-    "PatchSchedule": parse_schedule,
-    "PatchTimeZone": parse_zone,
-}
-"""For each setting, a function that raises ValueError for a bad value."""
-DEFAULTS: Final = {name: default for name, (_, _, default) in _RUN_SETTINGS.items()} | {
-    "PatchSchedule": "",
-    "PatchTimeZone": "UTC",
-}
-DOCS: Final = {
-    "PatchCommand": "The shell command that updates a node. If unset: apt, dnf or zypper.",
-    "PatchBefore": "The shell command that runs on a node before its update. A failure stops the run.",
-    "PatchAfter": "The shell command that runs on a node after its update. A failure stops the run.",
-    "PatchReboot": "When a patched node reboots: if-needed, always or never.",
-    "PatchUpdateTimeout": "The time limit for the download, for the update and for each hook.",
-    "PatchLockTimeout": "How long to wait for a package manager that is locked.",
-    "PatchRebootTimeout": "How long to wait for a node to return.",
-    "PatchHealthTimeout": "The time limit for a drain, for instances to start, and for replicas to catch up.",
-    "PatchSchedule": "The window in which the cluster patches itself. If unset: never.",
-    "PatchTimeZone": "The time zone of PatchSchedule.",
-}
+_RUN_SETTINGS: Final = {setting.name: setting for setting in PATCH_RUN}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,24 +70,31 @@ def patch_settings(config: Config, overrides: Mapping[str, str]) -> PatchSetting
     for name in overrides.keys() - _RUN_SETTINGS.keys():
         raise ValueError(f"{name[:60]!r} is not a setting of a run; they are {', '.join(_RUN_SETTINGS)}")
     values = {}
-    for name, (field, parse, default) in _RUN_SETTINGS.items():
+    for name, setting in _RUN_SETTINGS.items():
+        text = overrides.get(name, config.setting(name)).strip() or _default_of(setting)
         try:
-            values[field] = parse(overrides.get(name, config.setting(name)).strip() or default)
+            values[setting.attribute] = PARSERS[setting.syntax](text)
         except ValueError as error:
             raise ValueError(f"{name}: {error}") from None
     return PatchSettings(**values)
 
 
+def _default_of(setting: Setting) -> str:
+    return str(setting.default or "")
+
+
 def option_of(name: str) -> str:
     """Return the option for a setting of a run, such as ``--reboot-timeout``."""
-    return f"--{_RUN_SETTINGS[name][0].removesuffix('_s').replace('_', '-')}"
+    return f"--{_RUN_SETTINGS[name].option}"
 
 
 def shown_settings(config: Config) -> dict[str, str]:
     """Return the stored settings or their defaults. A timeout that was given as a plain number gets its unit."""
-    settings = {name: config.setting(name) or default for name, default in DEFAULTS.items()}
-    timeouts = (name for name, parse in PARSERS.items() if parse is _timeout_s)
-    return settings | {name: f"{settings[name]}s" for name in timeouts if settings[name].isdecimal()}
+    shown = {}
+    for setting in (*PATCH_RUN, *PATCH_SCHEDULE):
+        text = config.setting(setting.name) or _default_of(setting)
+        shown[setting.name] = f"{text}s" if setting.syntax == "timeout" and text.isdecimal() else text
+    return shown
 
 
 def patch_schedule(config: Config) -> Schedule | None:

@@ -2,16 +2,15 @@
 
 Administrators use the names that MSCS published (``FailoverThreshold``), and the configuration stores the values in its
 own fields (``failover_threshold``). The tables below are the only mapping between the two. Validation in ``apply``,
-listings, exports, the inheritance by instances and the stored format are all derived from them.
+commands, completion, the console, exports, the reference, the inheritance by instances and the stored format are all
+derived from them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Literal
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
-from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties.constants import (
     DEFAULT_PRIORITY,
     FAILOVER_TYPE,
@@ -21,8 +20,11 @@ from clussvc.model.properties.constants import (
     QUARANTINE_THRESHOLD_MAX,
 )
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
-from clussvc.model.security.secrets import SECRET_PROPERTIES
-from clussvc.model.user_input.units import DWORD_MAX
+from clussvc.model.security.mask import SECRET_PROPERTIES
+from clussvc.model.user_input.units import DWORD_MAX, PLAIN, Quantity
+
+if TYPE_CHECKING:
+    from clussvc.model.monitor_messages import PropertyValue
 
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
@@ -33,8 +35,7 @@ StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile",
 """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PropertyDef:
+class PropertyDef(NamedTuple):
     """The definition of a common property. The range is inclusive and applies to kind D; -1 stands for 4294967295."""
 
     name: str
@@ -57,20 +58,37 @@ class PropertyDef:
     """
     inherited: bool = True
     """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
+    quantity: Quantity = PLAIN
+    """The unit of a duration, and the word for -1. Properties of the same name have the same quantity."""
+    plausible_min: int = 0
+    """For milliseconds of a resource: a smaller value causes a warning that seconds were probably meant."""
+    in_forms: bool = True
+    """False if the console changes it with buttons, not in a form."""
+    label: str = ""
+    """The readable name that the console shows beside the real one. A name of one word needs none."""
     doc: str = ""
+    """The description in the console, the reference and the schema of configuration files."""
 
 
 def _flag(
-    name: str, attribute: str, doc: str, *, default: int = 0, level: int = 0, inherited: bool = True
+    name: str,
+    attribute: str,
+    doc: str,
+    *,
+    default: int = 0,
+    level: int = 0,
+    inherited: bool = True,
+    in_forms: bool = True,
+    label: str = "",
 ) -> PropertyDef:
     return PropertyDef(
         name=name, kind="D", attribute=attribute, default=default, maximum=1, form="flag",
-        level=level, inherited=inherited, doc=doc,
+        level=level, inherited=inherited, in_forms=in_forms, label=label, doc=doc,
     )  # fmt: skip
 
 
-def _texts(name: str, attribute: str, doc: str, *, level: int = 0) -> PropertyDef:
-    return PropertyDef(name=name, kind="M", attribute=attribute, default=(), level=level, doc=doc)
+def _texts(name: str, attribute: str, doc: str, *, level: int = 0, label: str = "") -> PropertyDef:
+    return PropertyDef(name=name, kind="M", attribute=attribute, default=(), level=level, label=label, doc=doc)
 
 
 def _name(name: str = "Name") -> PropertyDef:
@@ -96,6 +114,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="timing",
         default="auto",
         form="profile",
+        label="Failure detection",
         doc="How quickly a node failure is detected: auto, fast, lan, vm, wan, cloud, or a lease such as 1500ms.",
     ),
     PropertyDef(
@@ -104,6 +123,8 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="minimum_lease_ms",
         default=0,
         maximum=LEASE_MS_RANGE[1],
+        quantity=Quantity("ms"),
+        label="Shortest lease",
         doc="Milliseconds below which the timing profile auto never sets the lease; 0: it decides by itself.",
     ),
     PropertyDef(
@@ -112,6 +133,8 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="maximum_lease_ms",
         default=0,
         maximum=LEASE_MS_RANGE[1],
+        quantity=Quantity("ms"),
+        label="Longest lease",
         doc="Milliseconds beyond which delays never lengthen the lease of the timing profile auto; 0: up to 6000.",
     ),
     PropertyDef(
@@ -121,6 +144,8 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         default=300,
         minimum=1,
         maximum=604_800,
+        quantity=Quantity("s"),
+        label="Quiet time before a shorter lease",
         doc="Seconds without a delay after which the timing profile auto shortens the lease.",
     ),
     PropertyDef(
@@ -131,24 +156,29 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=-720,
         maximum=840,
         form="signed",
+        quantity=Quantity("min", signed=True),
+        label="Time zone offset",
         doc="Cluster local time minus UTC, for failback windows while TimeZone is empty.",
     ),
     PropertyDef(
         name="TimeZone",
         kind="S",
         attribute="time_zone",
+        label="Time zone",
         doc="The time zone of failback windows, such as Europe/Berlin. A new cluster takes that of its first node.",
     ),
     _flag(
         "DynamicVotes",
         "dynamic_votes",
         "1: nodes that are down or stopping lose their vote until they are up, and the number of votes is kept odd.",
+        label="Adjust votes automatically",
     ),
     _flag(
         "FencingRequired",
         "fencing_required",
         "1: an unreachable node with fence devices counts as down only after it was fenced or confirmed to be down."
         " 0: only groups with unprotected disks wait for that.",
+        label="Wait for fencing",
     ),
     PropertyDef(
         name="FencingDelay",
@@ -156,12 +186,15 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="fencing_delay_s",
         default=5,
         maximum=600,
+        quantity=Quantity("s"),
+        label="Silence before a node is fenced",
         doc="Seconds that a node must be unreachable before it is fenced.",
     ),
     _flag(
         "FencingTieBreaker",
         "fencing_tie_breaker",
         "1: in a cluster of two nodes without a witness, a node continues alone after it has fenced the other.",
+        label="Fencing breaks a tie of two nodes",
     ),
     PropertyDef(
         name="FencingTieDelay",
@@ -169,6 +202,8 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="fencing_tie_delay_s",
         default=0,
         maximum=600,
+        quantity=Quantity("s"),
+        label="Head start of the preferred node",
         doc="Seconds by which the preferred node in a tie fences before the other one; 0: its own device's Timeout.",
     ),
     PropertyDef(
@@ -177,6 +212,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="quarantine_threshold",
         default=0,
         maximum=QUARANTINE_THRESHOLD_MAX,
+        label="Failures before quarantine",
         doc="Failures within QuarantinePeriod after which a node is quarantined; 0: never.",
     ),
     PropertyDef(
@@ -185,6 +221,8 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="quarantine_period_s",
         default=3_600,
         minimum=1,
+        quantity=Quantity("s"),
+        label="Period for counting failures",
         doc="Seconds over which the failures of a node are counted.",
     ),
     PropertyDef(
@@ -193,6 +231,8 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="quarantine_duration_s",
         default=7_200,
         minimum=1,
+        quantity=Quantity("s"),
+        label="Length of a quarantine",
         doc="Seconds for which a node is quarantined.",
     ),
     _flag(
@@ -204,6 +244,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         name="PreferredSite",
         kind="S",
         attribute="preferred_site",
+        label="Preferred site",
         doc="The site that wins a tie, and in which groups start unless they have a PreferredSite of their own.",
     ),
     _SECRETS,
@@ -220,6 +261,7 @@ NODE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="weight",
         default=1,
         maximum=1,
+        label="May vote",
         doc="0: the node runs groups, but never has a vote.",
     ),
     _SECRETS,
@@ -228,12 +270,19 @@ NODE_PROPERTIES: tuple[PropertyDef, ...] = (
 GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
     _DESCRIPTION,
-    _flag("PersistentState", "persistent_state", "1: the group should be online; survives restarts.", inherited=False),
+    _flag(
+        "PersistentState",
+        "persistent_state",
+        "1: the group should be online; survives restarts.",
+        inherited=False,
+        in_forms=False,
+    ),
     PropertyDef(
         name="FailoverThreshold",
         kind="D",
         attribute="failover_threshold",
         default=10,
+        label="Maximum failovers",
         doc="Failovers allowed within FailoverPeriod.",
     ),
     PropertyDef(
@@ -242,9 +291,16 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="failover_period_h",
         default=6,
         maximum=1193,
+        quantity=Quantity("h"),
+        label="Period for counting failovers",
         doc="Hours over which failovers are counted.",
     ),
-    _flag("AutoFailbackType", "auto_failback", "1: fail back to a node that ranks higher in the preferred owners."),
+    _flag(
+        "AutoFailbackType",
+        "auto_failback",
+        "1: fail back to a node that ranks higher in the preferred owners.",
+        label="Fail back automatically",
+    ),
     PropertyDef(
         name="FailbackWindowStart",
         kind="D",
@@ -253,6 +309,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=-1,
         maximum=23,
         form="signed",
+        quantity=Quantity(unset="none"),
+        label="First hour for failback",
         doc="First hour of cluster local time in which a failback may happen; -1: no window.",
     ),
     PropertyDef(
@@ -263,6 +321,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=-1,
         maximum=23,
         form="signed",
+        quantity=Quantity(unset="none"),
+        label="Hour at which failback ends",
         doc="The hour at which the window closes; -1: no window.",
     ),
     PropertyDef(
@@ -270,6 +330,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         kind="M",
         attribute="anti_affinity",
         default=(),
+        label="Anti-affinity classes",
         doc="Groups that share a name avoid each other's nodes.",
     ),
     PropertyDef(
@@ -279,6 +340,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         default=FAILOVER_TYPE,
         choices=(FAILOVER_TYPE, PARALLEL_TYPE),
         inherited=False,
+        label="Kind of group",
         doc="failover: runs on one node. parallel: runs one instance per node. Can be changed only while offline.",
     ),
     PropertyDef(
@@ -288,6 +350,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         default=0,
         maximum=INSTANCES_MAX,
         inherited=False,
+        label="Maximum instances",
         doc="The maximum number of instances of a parallel group; 0: one on every possible owner.",
     ),
     PropertyDef(
@@ -298,6 +361,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         choices=("auto", "0", "1"),
         form="auto-flag",
         inherited=False,
+        label="Quorum required",
         doc="0: the instances of this parallel group share nothing, and run without quorum. auto: 0 for a load-balanced"
         " farm without a disk, floating address or replica, otherwise 1.",
     ),
@@ -307,6 +371,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="failback_delay_s",
         default=10,
         maximum=86_400,
+        quantity=Quantity("s"),
+        label="Wait before failback",
         doc="Seconds that a node must have been up before the group fails back to it; longer if it failed repeatedly.",
     ),
     PropertyDef(
@@ -316,6 +382,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         default="measured",
         maximum=3_600,
         form="delay",
+        quantity=Quantity("s", has_keywords=True),
+        label="Wait before failover",
         doc="Seconds to wait for an unreachable owner. measured: about what a failover would cost, up to 8.5 s. auto:"
         " as long as the last start took, up to 120 s.",
     ),
@@ -325,6 +393,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="suspend_timeout_s",
         default=60,
         maximum=86_400,
+        quantity=Quantity("s"),
+        label="Longest suspension",
         doc="Seconds for which the group may stay suspended on a node without quorum; 0: terminate it at once.",
     ),
     PropertyDef(
@@ -333,6 +403,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="min_healthy_s",
         default=10,
         maximum=86_400,
+        quantity=Quantity("s"),
+        label="Minimum healthy time",
         doc="Seconds for which each instance must stay healthy in a deployment or a rolling restart.",
     ),
     PropertyDef(
@@ -343,6 +415,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=100,
         maximum=86_400_000,
         also=(0,),
+        quantity=Quantity("ms", usually_seconds=True),
+        label="Recovery time objective",
         doc="Milliseconds within which the group should serve again after the loss of its node; 0: no objective.",
     ),
     PropertyDef(
@@ -367,41 +441,53 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=1,
         doc="A group with a higher number is placed first, and displaces lower ones if no node has room.",
     ),
-    _texts("Uses", "uses", "What the group uses of its node's Limits, such as slots=1,memory=16."),
+    _texts(
+        "Uses",
+        "uses",
+        "What the group uses of its node's Limits, such as slots=1,memory=16.",
+        label="Capacity that it uses",
+    ),
     _texts(
         "StrictAntiAffinity",
         "strict_anti_affinity",
         "Class names. Groups that share one never start on the same node.",
+        label="Strict anti-affinity classes",
     ),
     _texts(
         "FirmDependencies",
         "firm_dependencies",
         "Groups that must be online, on any node, for this group to run.",
+        label="Needs these groups",
     ),
     _texts(
         "FirmLocalDependencies",
         "firm_local_dependencies",
         "Groups that must be online on the same node for this group to run.",
+        label="Needs these groups on its node",
     ),
     _texts(
         "SoftDependencies",
         "soft_dependencies",
         "Groups that start before this group, if they are starting at all.",
+        label="Prefers to start after",
     ),
     _texts(
         "SoftLocalDependencies",
         "soft_local_dependencies",
         "Groups whose nodes this group prefers.",
+        label="Prefers the node of",
     ),
     _texts(
         "NodeConditions",
         "node_conditions",
         "Conditions on node attributes, such as pingd>0, that must all hold where the group runs.",
+        label="Conditions on node attributes",
     ),
     PropertyDef(
         name="PreferredSite",
         kind="S",
         attribute="preferred_site",
+        label="Preferred site",
         doc="The site in which the group starts and to which it fails back; empty: the cluster's PreferredSite.",
     ),
     PropertyDef(
@@ -410,6 +496,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="site_failover",
         default="automatic",
         choices=("automatic", "manual"),
+        label="Failover to another site",
         doc="automatic: fail over to another site if no node of this one can take the group. manual: wait for a move.",
     ),
     _SECRETS,
@@ -420,10 +507,17 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
     PropertyDef(name="Type", kind="S", attribute="type", read_only=True, doc="Chosen when the resource is created."),
     _DESCRIPTION,
     _flag(
-        "SeparateMonitor", "separate_monitor", "1: runs in a resource monitor process of its own, from its next start."
+        "SeparateMonitor",
+        "separate_monitor",
+        "1: runs in a resource monitor process of its own, from its next start.",
+        label="Own monitor process",
     ),
     _flag(
-        "PersistentState", "persistent_state", "1: the resource should be online; survives restarts.", inherited=False
+        "PersistentState",
+        "persistent_state",
+        "1: the resource should be online; survives restarts.",
+        inherited=False,
+        in_forms=False,
     ),
     PropertyDef(
         name="LooksAlivePollInterval",
@@ -433,6 +527,9 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=10,
         also=(0,),
         form="optional",
+        quantity=Quantity("ms", unset="default", usually_seconds=True),
+        plausible_min=500,
+        label="Quick check interval",
         doc="Milliseconds between quick health checks; -1: the type's interval; 0: events only.",
     ),
     PropertyDef(
@@ -442,6 +539,9 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         default=DWORD_MAX,
         minimum=10,
         form="optional",
+        quantity=Quantity("ms", unset="default", usually_seconds=True),
+        plausible_min=500,
+        label="Thorough check interval",
         doc="Milliseconds between thorough health checks; -1: the type's interval.",
     ),
     PropertyDef(
@@ -450,6 +550,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="restart_action",
         default=2,
         maximum=2,
+        label="After a failure",
         doc="0: never restart. 1: restart, but never fail the group over. 2: restart, then fail the group over.",
     ),
     PropertyDef(
@@ -457,6 +558,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         kind="D",
         attribute="restart_threshold",
         default=3,
+        label="Maximum restarts",
         doc="Restarts allowed within RestartPeriod.",
     ),
     PropertyDef(
@@ -464,6 +566,9 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         kind="D",
         attribute="restart_period_ms",
         default=900_000,
+        quantity=Quantity("ms", usually_seconds=True),
+        plausible_min=1_000,
+        label="Period for counting restarts",
         doc="Milliseconds over which restarts are counted.",
     ),
     PropertyDef(
@@ -472,6 +577,9 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="retry_period_on_failure_ms",
         default=DWORD_MAX,
         form="optional",
+        quantity=Quantity("ms", unset="backoff", usually_seconds=True),
+        plausible_min=1_000,
+        label="Wait before retrying",
         doc="Milliseconds until a resource that stays failed is retried; -1: backoff from 15 s to 15 min.",
     ),
     PropertyDef(
@@ -480,12 +588,16 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="pending_timeout_ms",
         default=180_000,
         minimum=10,
+        quantity=Quantity("ms", usually_seconds=True),
+        plausible_min=1_000,
+        label="Start and stop timeout",
         doc="The start timeout and stop timeout: milliseconds without progress after which the resource has failed.",
     ),
     _flag(
         "MaintenanceMode",
         "maintenance",
         "1: maintenance mode; failures are ignored while the resource is online.",
+        in_forms=False,
     ),
     _flag(
         "Enabled",
@@ -499,6 +611,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="required_mounts",
         default=(),
         form="paths",
+        label="Required mount points",
         doc="Mount points without which the resource neither starts nor keeps running, from its next start.",
     ),
     PropertyDef(
@@ -509,6 +622,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         choices=("auto", "0", "1"),
         form="auto-flag",
         level=FENCE_WAIT_LEVEL,
+        label="Wait for fencing",
         doc="1: its group fails over only after a silent owner was fenced. 0: accept that a resumed machine damages its"
         " data. auto: 1 for a shared disk that no reservation or lock protects.",
     ),
@@ -542,6 +656,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         default=20_000,
         minimum=100,
         maximum=600_000,
+        quantity=Quantity("ms", usually_seconds=True),
         doc="Milliseconds that one run of the agent may take.",
     ),
     _flag(
@@ -588,6 +703,8 @@ TYPE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="looks_alive_interval_ms",
         minimum=10,
         also=(0,),
+        quantity=Quantity("ms", unset="default", usually_seconds=True),
+        label="Quick check interval",
         doc="Milliseconds between quick health checks of resources that have no interval of their own.",
     ),
     PropertyDef(
@@ -595,6 +712,8 @@ TYPE_PROPERTIES: tuple[PropertyDef, ...] = (
         kind="D",
         attribute="is_alive_interval_ms",
         minimum=10,
+        quantity=Quantity("ms", unset="default", usually_seconds=True),
+        label="Thorough check interval",
         doc="Milliseconds between thorough health checks of resources that have no interval of their own.",
     ),
     PropertyDef(
@@ -617,11 +736,28 @@ PROPERTIES: Mapping[str, tuple[PropertyDef, ...]] = {
 }
 """The property table of each kind of object, in listing order."""
 
+QUANTITIES: Mapping[str, Quantity] = {
+    known.name.casefold(): known.quantity for table in PROPERTIES.values() for known in table if known.quantity != PLAIN
+}
+"""The common properties that are not plain numbers, by their names in lower case."""
+
 
 def find_property(kind: str, name: str) -> PropertyDef | None:
     """Find a common property by name (case-insensitive). Returns None if that kind of object has no such property."""
     wanted = name.casefold()
     return next((known for known in PROPERTIES[kind] if known.name.casefold() == wanted), None)
+
+
+def is_writable(kind: str, name: str) -> bool:
+    """Return whether an object of that kind has a common property of that name that can be set."""
+    known = find_property(kind, name)
+    return known is not None and not known.read_only
+
+
+def in_difference(name: str, value: object) -> object:
+    """Format the value of a common property in a difference, where the names of private ones have a prefix."""
+    quantity = QUANTITIES.get(name.casefold())
+    return value if quantity is None or value is None else quantity.shown(value)
 
 
 def inherited_fields(kind: str) -> tuple[str, ...]:

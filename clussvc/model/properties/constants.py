@@ -19,3 +19,6 @@ DEFAULT_PRIORITY = 2_000
 
 PING_TARGETS = "PingTargets"
 """The private network property that lists the addresses a node must be able to ping on that network."""
+
+
+REBOOT_POLICIES = ("if-needed", "always", "never")

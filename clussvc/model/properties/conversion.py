@@ -16,7 +16,6 @@ from clussvc.model.objects.groups import AUTOMATIC_DELAY
 from clussvc.model.properties.common import PropertyDef
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.model.settings import PROFILE_CHOICES, PROPERTY_BYTES_MAX, Timing, parse_profile
-from clussvc.model.user_input import units
 from clussvc.model.user_input.units import DWORD_MAX
 
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
@@ -102,7 +101,7 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
 
 
 def _outside_range(definition: PropertyDef, number: int) -> BadValue:
-    unit = _UNIT_NAMES.get(units.COMMON.get(definition.name.casefold(), units.PLAIN).unit, "")
+    unit = _UNIT_NAMES.get(definition.quantity.unit, "")
     allowed = _range_of(definition)
     return BadValue(
         reason=Message(

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
@@ -18,9 +18,9 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.patching import settings as patching
 from clussvc.model.properties.common import find_property
-from clussvc.model.properties.constants import PING_TARGETS
 from clussvc.model.properties.reading import kind_of
-from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
+from clussvc.model.properties.settings import SETTINGS, Setting, Syntax, find_setting
+from clussvc.model.service_log.tracing import COMPONENTS
 from clussvc.model.user_input import channel_settings, notification
 from clussvc.model.user_input.spelling import closest_name
 
@@ -38,20 +38,9 @@ class SettingProblem:
     certain: bool = True
 
 
-class Setting(NamedTuple):
-    """A private property that the product reads."""
-
-    check: Callable[[str], object]
-    """Raises ValueError for a bad value."""
-    doc: str
-
-
-def _number(minimum: int, maximum: int) -> Callable[[str], None]:
-    def check(text: str) -> None:
-        if not (text.isascii() and text.isdecimal() and len(text) < 10 and minimum <= int(text) <= maximum):
-            raise ValueError(f"{text[:60]!r} is not a number from {minimum} to {maximum}")
-
-    return check
+def _in_range(text: str, minimum: int, maximum: int) -> None:
+    if not (text.isascii() and text.isdecimal() and len(text) < 10 and minimum <= int(text) <= maximum):
+        raise ValueError(f"{text[:60]!r} is not a number from {minimum} to {maximum}")
 
 
 def _one_of(*choices: str) -> Callable[[str], None]:
@@ -87,81 +76,37 @@ def _traces(text: str) -> None:
         _one_of(*COMPONENTS, "off")(token)
 
 
-def _patch_setting(name: str) -> Setting:
-    default = f" If unset: {patching.DEFAULTS[name]}." if patching.DEFAULTS[name] else ""
-    return Setting(patching.PARSERS[name], patching.DOCS[name] + default)
-
-
-SETTINGS: Final[Mapping[str, Mapping[str, Setting]]] = {
-    "cluster": {
-        "AllowCheckTimeouts": Setting(
-            _one_of("0", "1"), "1: a change of a resource whose check times out is accepted with a note."
-        ),
-        "ClusterLogLevel": Setting(
-            _one_of(*LOG_LEVELS),
-            "The level of the service log: errors (1), warnings (2), normal (3) or everything (4, 5).",
-        ),
-        "ClusterLogSize": Setting(_number(1, 1_024), "MiB in each of a node's two service log files; 8 if unset."),
-        "ClusterLogTrace": Setting(_traces, "The components of the service that are traced in its log, or off."),
-        "ConsoleCertificate": Setting(
-            _absolute, "The path, on each node, of a TLS certificate with its key for the web console."
-        ),
-        "ConsolePasswords": Setting(
-            _one_of("0", "1"), "1: local accounts can sign in to the console with a password (PAM)."
-        ),
-        "ConsolePort": Setting(
-            _number(0, 65_535), "The port on which every node always serves the console; unset: on demand; 0: never."
-        ),
-        "EventLog": Setting(
-            _system_logs,
-            "The system logs that receive all events: journald, syslog or none. If unset: journald under systemd.",
-        ),
-        "HttpApi": Setting(_one_of("0", "1"), "1: every node serves the HTTP API on the console's port."),
-        "MetricsPort": Setting(
-            _number(0, 65_535), "The HTTP port on which every node serves metrics and health checks; unset or 0: none."
-        ),
-        "NotifyCaFile": Setting(
-            _absolute,
-            "A PEM file, on every node, with further certificate authorities for the mail relay and the webhook.",
-        ),
-        "NotifyEvents": Setting(
-            notification.check_event_patterns,
-            "The events that cause notifications, by severity, name pattern or number. If unset: "
-            "warning,error,group.moved,node.up.",
-        ),
-        "NotifyMail": Setting(notification.mail_recipients, "The addresses that receive notifications by email."),
-        "NotifyMailFrom": Setting(
-            channel_settings.mail_sender, "The sender of mail. If unset: clussvc@ and the node's host name."
-        ),
-        "NotifyMailPassword": Setting(channel_settings.check_credential, "The password at the mail relay, a secret."),
-        "NotifyMailSecurity": Setting(
-            channel_settings.check_mail_security,
-            "starttls, tls or none. If unset: tls on port 465, otherwise starttls with NotifyMailUser and none "
-            "without.",
-        ),
-        "NotifyMailServer": Setting(
-            notification.mail_relay, "The mail relay, as HOST or HOST:PORT. If unset: localhost."
-        ),
-        "NotifyMailUser": Setting(channel_settings.check_credential, "The account at the mail relay."),
-        "NotifyProgram": Setting(
-            _program, "A command that receives notifications as JSON on standard input. No shell is run."
-        ),
-        "NotifyWebhook": Setting(
-            _web_hook,
-            "The secret URL that receives notifications as JSON, or the path of a file that holds it on every node.",
-        ),
-        "NotifyWebhookHeaders": Setting(
-            str, "A secret list of further HTTP headers for the webhook, each NAME: VALUE."
-        ),
-        **{name: _patch_setting(name) for name in patching.PARSERS},
-    },
-    "node": {"Site": Setting(str, "The site of a node whose common property Site is empty.")},
-    "network": {PING_TARGETS: Setting(str, "Addresses of which at least one must respond on the network.")},
+_CHECKS: Final[Mapping[Syntax, Callable[[str], object]]] = {
+    "text": str,
+    "list": str,
+    "flag": _one_of("0", "1"),
+    "path": _absolute,
+    "program": _program,
+    "traces": _traces,
+    "system-logs": _system_logs,
+    "events": notification.check_event_patterns,
+    "recipients": notification.mail_recipients,
+    "sender": channel_settings.mail_sender,
+    "relay": notification.mail_relay,
+    "mail-security": channel_settings.check_mail_security,
+    "user": channel_settings.check_credential,
+    "password": channel_settings.check_credential,
+    "webhook": _web_hook,
+    "headers": str,
+    **patching.PARSERS,
 }
-"""The settings of each kind of object. Webhook headers are checked one by one, and ping targets by ``apply``."""
+"""The check of each syntax. Webhook headers are checked one by one, and ping targets by ``apply``."""
 
-FLAG_SETTINGS: Final = ("allowchecktimeouts", "consolepasswords", "httpapi")
-"""The settings of the cluster that are flags, in lower case."""
+
+def check_value(setting: Setting, text: str) -> object:
+    """Raise ValueError for a bad value of a setting. Otherwise return what the check of its syntax returns."""
+    if setting.syntax == "number":
+        _in_range(text, setting.minimum, setting.maximum)
+        return None
+    if setting.syntax == "choice":
+        return _one_of(*(str(value) for value, _ in setting.choices))(text)
+    return _CHECKS[setting.syntax](text)
+
 
 _PREFIXES: Final = ("notify", "clusterlog", "console", "metrics", "patch")
 _PORTS: Final = ("ConsolePort", "MetricsPort")
@@ -205,19 +150,19 @@ def _unquoted_words(line: str) -> Iterator[str]:
 def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str]) -> Iterator[SettingProblem]:
     """Yield the problems with these private properties of an object."""
     kind = kind_of(owner)
-    known = {name.casefold(): (name, setting.check) for name, setting in SETTINGS.get(kind, {}).items()}
     values = {name.casefold(): value for name, value in owner.private.items()}
     for name in names:
         value = values.get(name.casefold())
         if value is None:
             continue
-        if name.casefold() not in known:
+        setting = find_setting(kind, name)
+        if setting is None:
             yield from _name_problems(kind, name)
             continue
-        spelled, check = known[name.casefold()]
+        spelled = setting.name
         text = ",".join(value) if isinstance(value, tuple) else str(value).strip()
         try:
-            doubtful = check(text) if text else None
+            doubtful = check_value(setting, text) if text else None
             if spelled == channel_settings.HEADERS:
                 channel_settings.web_hook_headers(value)
         except ValueError as error:

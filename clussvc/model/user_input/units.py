@@ -130,31 +130,6 @@ class Quantity(NamedTuple):
 
 PLAIN: Final = Quantity()
 
-COMMON: Final[Mapping[str, Quantity]] = {
-    name.casefold(): quantity
-    for names, quantity in (
-        ("MinimumLease MaximumLease", Quantity("ms")),
-        ("RestartPeriod PendingTimeout Timeout RecoveryTime", Quantity("ms", usually_seconds=True)),
-        ("LooksAlivePollInterval IsAlivePollInterval", Quantity("ms", "default", usually_seconds=True)),
-        ("RetryPeriodOnFailure", Quantity("ms", "backoff", usually_seconds=True)),
-        ("TimingQuietPeriod QuarantinePeriod QuarantineDuration", Quantity("s")),
-        ("MinHealthyTime", Quantity("s")),
-        ("FailoverDelay", Quantity("s", has_keywords=True)),
-        ("FailbackDelay SuspendTimeout FencingDelay FencingTieDelay", Quantity("s")),
-        ("UtcOffsetMinutes", Quantity("min", signed=True)),
-        ("FailoverPeriod", Quantity("h")),
-        ("FailbackWindowStart FailbackWindowEnd", Quantity(unset="none")),
-    )
-    for name in names.split()
-}
-"""The common properties that are not plain numbers, by their names in lower case.
-
-A test compares this with the property definitions, which take too long to import.
-"""
-
-SETTINGS: Final[Mapping[str, Quantity]] = {"clusterlogsize": Quantity("MiB")}
-"""The same for the cluster's private properties."""
-
 _UNIT_WORDS: Final = {
     "milliseconds": "ms",
     "seconds": "s",
@@ -178,9 +153,3 @@ def guessed(name: str, kind: str, doc: str) -> str:
     words = "|".join(_UNIT_WORDS)
     found = re.search(rf"(?:^|\bin )({words})\b", doc, re.IGNORECASE) or re.search(r"(MB|KB|Seconds)$", name)
     return _UNIT_WORDS[found[1].casefold()] if found and kind == "D" else ""
-
-
-def in_difference(name: str, value: object) -> object:
-    """Format the value of a common property in a difference, where the names of private ones have a prefix."""
-    quantity = COMMON.get(name.casefold())
-    return value if quantity is None or value is None else quantity.shown(value)

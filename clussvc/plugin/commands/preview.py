@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.model.properties.common import in_difference
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.output import differences, impact
 from clussvc.plugin.commands.output.screen import Screen
@@ -48,7 +49,7 @@ def difference(session: Session, values: Iterable[Mapping[str, Any]]) -> list[st
         if value is not None and change["name"] == "PersistentState":
             return "online" if value else "offline"
         quantity = quantities.get((change["object"], change["name"])) if change["kind"] == "resource" else None
-        return quantity.shown(value) if quantity else units.in_difference(change["name"], value)
+        return quantity.shown(value) if quantity else in_difference(change["name"], value)
 
     return [*differences.lines(changes, shown)]
 

@@ -13,6 +13,7 @@ from typing import Final
 from clussvc.model.config import Config
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
+from clussvc.model.properties.common import RESOURCE_PROPERTIES
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.secrets import embedded_secrets
 from clussvc.model.suggestions import command
@@ -33,14 +34,6 @@ from clussvc.state.resources.later_properties import level_mistakes
 from clussvc.state.resources.probe_ports import probe_port_mistakes
 from clussvc.state.resources.shell_syntax import shell_mistakes
 
-_MILLISECONDS: Final = {
-    "PendingTimeout": ("pending_timeout_ms", 1_000),
-    "RestartPeriod": ("restart_period_ms", 1_000),
-    "RetryPeriodOnFailure": ("retry_period_on_failure_ms", 1_000),
-    "LooksAlivePollInterval": ("looks_alive_poll_interval_ms", 500),
-    "IsAlivePollInterval": ("is_alive_poll_interval_ms", 500),
-}
-"""Properties in milliseconds, each with its attribute and the value below which seconds were probably meant."""
 _WINDOW: Final = ("FailbackWindowStart", "FailbackWindowEnd")
 
 
@@ -87,7 +80,8 @@ def _escaping_paths(resource: Resource, info: TypeDeclaration | None) -> Iterato
 
 def _implausible_durations(resource: Resource, info: TypeDeclaration | None) -> Iterator[SettingProblem]:
     """Find numbers of milliseconds that were probably meant as seconds."""
-    values = {name: (getattr(resource, field), limit_ms) for name, (field, limit_ms) in _MILLISECONDS.items()}
+    durations = (common for common in RESOURCE_PROPERTIES if common.plausible_min)
+    values = {common.name: (getattr(resource, common.attribute), common.plausible_min) for common in durations}
     for known in info.private if info else ():
         # A declared minimum refuses the implausible values.
         is_wait = known.name.endswith(("Timeout", "Delay", "Period")) and not known.minimum

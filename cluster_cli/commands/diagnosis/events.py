@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX
+from clussvc.model.properties.common import in_difference
 from clussvc.model.records import Selection
-from clussvc.model.user_input import units
 from clussvc.plugin.commands.declaration import flag, option, query, together
 from clussvc.plugin.commands.kinds import TIME, Number, Word
 from clussvc.plugin.commands.output import screen
@@ -123,7 +123,7 @@ def _numbered_line(event: Mapping[str, Any]) -> str:
     line = screen.printable(event["message"]).replace("\n", " ")
     for changed in event.get("changes", ()):
         name, old, new = changed["name"], changed["old"], changed["new"]
-        shown = f"{name} from {units.in_difference(name, old)} to {units.in_difference(name, new)}"
+        shown = f"{name} from {in_difference(name, old)} to {in_difference(name, new)}"
         line = line.replace(f"{name} from {old} to {new}", shown, 1)
     level = "ERROR" if event["severity"] == "error" else event["severity"][:4].upper()
     return _LINE.format(event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", level, line)

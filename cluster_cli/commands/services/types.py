@@ -10,6 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.aliases import display_name
+from clussvc.model.properties.common import TYPE_PROPERTIES
 from clussvc.model.user_input import units
 from clussvc.plugin.commands.declaration import IGNORED, argument, change, flag, option, query
 from clussvc.plugin.commands.kinds import FILE, TEMPLATE, TYPE, Amount
@@ -105,16 +106,17 @@ properties.declare("type", "resourcetype", TYPE)
 
 def property_rows(session: Session, name: str | None) -> list[dict[str, Any]]:
     """Return the common properties of one type or of all."""
+    types: Sequence[Mapping[str, Any]] = session.call(api.resource_type.types(name))
     return [
-        {"kind": kind, "read_only": fixed, "object": info["name"], "name": label, "value": value}
-        for info in session.call(api.resource_type.types(name))
-        for kind, label, value, fixed in (
-            ("S", "Name", info["name"], True),
-            ("S", "Description", info["description"], False),
-            ("D", "LooksAlivePollInterval", info["looks_alive_interval_ms"], False),
-            ("D", "IsAlivePollInterval", info["is_alive_interval_ms"], False),
-            ("M", "RequiredDependencies", info["required_dependencies"], True),
-        )
+        {
+            "kind": known.kind,
+            "read_only": known.read_only,
+            "object": info["name"],
+            "name": known.name,
+            "value": info[known.attribute],
+        }
+        for info in types
+        for known in TYPE_PROPERTIES
     ]
 
 

@@ -12,9 +12,8 @@ import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
-from clussvc.model.patching import settings as patching
+from clussvc.model.properties.settings import PATCH_RUN, PATCH_SCHEDULE, SETTINGS
 from clussvc.model.service_log.lines import stamp
-from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.service.backups.backup import KEYS, Backup, encrypt_backup, pack_backup
 from tests.cli.fake_access import FakeAccess
 from tests.cli.fake_console import fake_console
@@ -336,7 +335,8 @@ def test_access_is_granted_and_revoked(console, page):
 def test_settings_are_edited_and_a_masked_value_survives(console, page):
     console.command("/priv", "notifywebhook=https://hooks.invalid/secret-path")
     open_page(page, "Settings")
-    for name in sorted(SETTINGS["cluster"].keys() - patching.PARSERS.keys()):  # Those are on the page Patching.
+    on_page_patching = {setting.name for setting in (*PATCH_RUN, *PATCH_SCHEDULE)}
+    for name in sorted(SETTINGS["cluster"].keys() - on_page_patching):
         expect_text(page, name)
     expect(page.locator("main")).not_to_contain_text("secret-path")
     press(page, "Edit notifications")

@@ -9,9 +9,9 @@ from clussvc.admin.packages.discovery import directory_of
 from clussvc.model.aliases import ALIASES, display_name
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties.common import PROPERTIES, PropertyDef
+from clussvc.model.properties.settings import SETTINGS
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration, stands_for
 from clussvc.model.user_input import units
-from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.model.user_input.units import DWORD_MAX
 from clussvc.plugin.commands import templates
 from clussvc.plugin.sdk.validation import suspension_summary
@@ -46,7 +46,7 @@ def _values(known: PropertyDef) -> str:
 
 
 def _common_row(known: PropertyDef) -> tuple[str, ...]:
-    default = shown_default(known.default, units.COMMON.get(known.name.casefold(), units.PLAIN))
+    default = shown_default(known.default, known.quantity)
     return code(known.name), _values(known), default, from_help(known.doc)
 
 

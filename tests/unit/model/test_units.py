@@ -1,10 +1,11 @@
-"""Durations and sizes with units, and the tables that say which properties have them."""
+"""Durations and sizes with units, and the declarations that say which properties have them."""
 
 from dataclasses import replace
 
 import pytest
 
-from clussvc.model.properties.common import PROPERTIES
+from clussvc.model.properties.common import PROPERTIES, QUANTITIES
+from clussvc.model.properties.settings import SETTINGS
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import pacemaker_durations, units
 from clussvc.resources.catalogue import built_in_declarations
@@ -34,7 +35,7 @@ def test_bad_seconds_are_refused(text):
 
 
 def test_what_is_shown_can_be_typed():
-    for quantity in {*units.COMMON.values(), *units.SETTINGS.values(), units.PLAIN}:
+    for quantity in {*QUANTITIES.values(), *(setting.quantity for setting in SETTINGS["cluster"].values())}:
         for number in (0, 1, 90, 1_024, 1_500, 900_000, 86_400_000, 2**32 - 300, units.DWORD_MAX):
             shown = quantity.shown(number)
             assert "4294967295" not in shown
@@ -48,7 +49,7 @@ def test_rounding():
 
 def test_units_of_common_properties_match_the_fields_that_store_them():
     for known in (each for kind in PROPERTIES.values() for each in kind):
-        suffix, quantity = known.attribute.rpartition("_")[2], units.COMMON.get(known.name.casefold(), units.PLAIN)
+        suffix, quantity = known.attribute.rpartition("_")[2], known.quantity
         is_hour_of_day = known.name.startswith("FailbackWindow")
         assert (suffix if suffix in ("ms", "s", "min", "h") and not is_hour_of_day else "") == quantity.unit, known.name
         assert quantity.unset or known.default != units.DWORD_MAX, known.name

@@ -10,6 +10,7 @@ from itertools import groupby
 from typing import Any, Final
 
 from clussvc.model.aliases import display_name
+from clussvc.model.properties.common import find_property
 from clussvc.model.user_input.phrases import abbreviated
 from clussvc.plugin.commands.output import screen
 
@@ -50,8 +51,6 @@ def _listed(kind: str, names: Sequence[str]) -> str:
 
 def _is_notable(kind: str, change: Mapping[str, Any]) -> bool:
     """Return whether a value of a new object is neither its name nor a default."""
-    from clussvc.model.properties.common import find_property  # This import takes a third of a preview's run time.
-
     known = find_property(kind, change["name"])
     default = known.default if known is not None else ""
     new = tuple(change["new"]) if isinstance(change["new"], list) else change["new"]

@@ -13,7 +13,8 @@ from clussvc.admin.operations import client
 from clussvc.api.requests import Start
 from clussvc.api.support.arguments import assigned
 from clussvc.model.patching.schedule import parse_schedule
-from clussvc.model.patching.settings import PARSERS, REBOOT_POLICIES
+from clussvc.model.patching.settings import PARSERS
+from clussvc.model.properties.constants import REBOOT_POLICIES
 from clussvc.model.user_input import units
 from clussvc.plugin.commands import operations, outcomes
 from clussvc.plugin.commands.declaration import argument, change, option, query, together
@@ -44,8 +45,8 @@ class _Setting(Anything):
         return text
 
 
-_COMMAND: Final = _Setting("command", PARSERS["PatchCommand"])
-_LIMIT: Final = _Setting("duration", PARSERS["PatchUpdateTimeout"])
+_COMMAND: Final = _Setting("command", PARSERS["shell-command"])
+_LIMIT: Final = _Setting("duration", PARSERS["timeout"])
 _SETTINGS: Final = together(
     option("--command", _COMMAND, "Update each node with this shell command, instead of apt, dnf or zypper."),
     option("--before", _COMMAND, "Run this shell command on each drained node before its update."),
@@ -168,7 +169,7 @@ def set_(session: Session, **options: str | None) -> Screen:
 
 @change("patch schedule")
 @argument("window", Word("window"), required=False, many=True)
-@option("--time-zone", _Setting("zone", PARSERS["PatchTimeZone"]), "Such as Europe/Berlin; UTC until one is given.")
+@option("--time-zone", _Setting("zone", PARSERS["time-zone"]), "Such as Europe/Berlin; UTC until one is given.")
 def schedule(session: Session, window: Sequence[str], time_zone: str | None) -> Screen:
     """Patch the nodes in a window, once or regularly.
 

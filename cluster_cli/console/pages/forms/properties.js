@@ -19,6 +19,9 @@ export async function loadCommon(kind, name) {
   return { ask, specs, lines };
 }
 
+// Returns the descriptions of the private properties that the product reads of the cluster, a node or a network.
+export const loadSettingSpecs = (kind) => post({ fields: ["settings", kind] });
+
 export async function loadPrivate(name, type) {
   const ask = ["Resource", "private", name];
   const [declared, lines] = await Promise.all([post({ fields: ["type", type] }), query(...ask)]);

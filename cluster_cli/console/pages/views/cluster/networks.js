@@ -4,7 +4,7 @@ import { command, commandOn, may, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { shown } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
-import { editPrivateProperties, editProperties } from "../../forms/properties.js";
+import { editPrivateProperties, editProperties, loadSettingSpecs } from "../../forms/properties.js";
 import { selection } from "../../forms/selection.js";
 import {
   actionBar, badge, button, card, cardWith, confirm, facts, field, h, joined, nodeLink, none, pageHeader, patch, show,
@@ -14,12 +14,6 @@ import { linksCard } from "./links.js";
 import { analysis, problemsWhere, reasons, unknownCard } from "./parts.js";
 
 const ROLES = ["Not used", "Internal only (heartbeats and Raft log)", "Clients only", "Internal and clients"];
-const PING_TARGETS = {
-  name: "PingTargets",
-  control: "list",
-  help: "Addresses outside the cluster, such as a router, with which a node checks its own interface.",
-};
-
 function rename(name) {
   const input = h("input", { value: name, required: true });
   const call = () => commandOn("network", name, "rename", { new_name: input.value.trim() });
@@ -44,7 +38,8 @@ function editPriorities() {
 
 function networkActions(name) {
   if (!may("administrator")) return [];
-  const editTargets = () => editPrivateProperties("network", name, () => [PING_TARGETS], { title: "Ping targets" });
+  const loadSpecs = () => loadSettingSpecs("network");
+  const editTargets = () => editPrivateProperties("network", name, loadSpecs, { title: "Ping targets" });
   return [
     { label: "Edit", icon: "edit", run: () => editProperties("network", name) },
     { label: "Ping targets", icon: "network", run: editTargets },

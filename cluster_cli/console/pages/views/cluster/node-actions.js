@@ -1,12 +1,11 @@
 // What a user can do with a node.
 
 import { command, may } from "../../core/api.js";
-import { editPrivateProperties, editProperties } from "../../forms/properties.js";
+import { editPrivateProperties, editProperties, loadSettingSpecs } from "../../forms/properties.js";
 import { choice, codeBlock, confirm, entry, field, h, hrefOf, showDialog } from "../../widgets/index.js";
 import { showJoinCommand } from "./add-node.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
-const SITE = { name: "Site", control: "text", help: "Applies if the common property Site is empty." };
 const RESTART = { intro: "The cluster service restarts in place. The machine is not rebooted." };
 
 const call = (node, verb) => command(`node ${verb}`, { node });
@@ -109,7 +108,8 @@ function replace({ name, addresses }) {
   });
 }
 
-export const editSite = (name) => editPrivateProperties("node", name, () => [SITE], { extensible: true });
+export const editSite = (name) =>
+  editPrivateProperties("node", name, () => loadSettingSpecs("node"), { extensible: true });
 
 // `node` comes from nodesOf(), `local` is the node that serves the console, and `devices` are all fence devices.
 export function nodeActions(node, local, devices) {

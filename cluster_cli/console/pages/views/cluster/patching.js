@@ -1,8 +1,7 @@
 // The Patching page: the settings, the schedule, and the report of the latest run.
 
-import { command, may, query } from "../../core/api.js";
+import { command, may, post, query } from "../../core/api.js";
 import { capitalized, duration } from "../../core/format.js";
-import { undeclared } from "../../core/values.js";
 import { openEditor } from "../../forms/editor.js";
 import { propertyControls } from "../../forms/properties.js";
 import {
@@ -10,36 +9,23 @@ import {
 } from "../../widgets/index.js";
 
 const TONES = { running: "info", succeeded: "good", patched: "good", "up to date": "good", failed: "bad" };
-const SETTINGS = [
-  ["command", "PatchCommand", "Update command", "A shell command that runs as root. If it is empty, apt, dnf or zypper runs."],
-  ["before", "PatchBefore", "Pre-update hook", "Runs on each drained node before its update."],
-  ["after", "PatchAfter", "Post-update hook", "Runs on each node before it is resumed."],
-  ["reboot", "PatchReboot", "Reboot"],
-  ["update-timeout", "PatchUpdateTimeout", "Limit of an update or a hook"],
-  ["lock-timeout", "PatchLockTimeout", "Limit for a locked package manager"],
-  ["reboot-timeout", "PatchRebootTimeout", "Limit of a reboot"],
-  ["health-timeout", "PatchHealthTimeout", "Limit of a drain, and for replicas to catch up"],
-];
-const SCHEDULE = [
-  ["window", "PatchSchedule", "Window", "Such as Sun 02:00-05:00, second Tue 22:00-04:00 or 2027-01-16 02:00-05:00. Empty: none."],
-  ["time-zone", "PatchTimeZone", "Time zone", "Such as Europe/Berlin."],
-];
-const REBOOT = { control: "choice", choices: ["if-needed", "always", "never"].map((each) => [each, each]) };
 
 const outcomeBadge = (outcome) => badge(capitalized(outcome), TONES[outcome] ?? "idle");
 const edit = (subject, open) => may("administrator") && button("Edit", open, { icon: "edit", subject });
+
+// Returns the fields of the settings of a "run" or of the "schedule".
+const loadFields = (subject) => post({ fields: ["patching", subject] });
 
 // Returns the form for some of the settings. values() has the options of those that were edited.
 async function settingsForm(fields, effective) {
   const ask = ["Cluster", "private"];
   const lines = await query(...ask);
-  const specOf = ([, name, caption, help = ""]) => {
-    const isStored = lines.some((line) => line.name.toLowerCase() === name.toLowerCase());
-    const spec = { ...undeclared({ name }), caption, help, default: isStored ? null : effective[name] };
-    return name === "PatchReboot" ? { ...spec, ...REBOOT } : spec;
+  const specOf = (spec) => {
+    const isStored = lines.some((line) => line.name.toLowerCase() === spec.name.toLowerCase());
+    return { ...spec, caption: spec.label, default: isStored ? null : effective[spec.name] };
   };
   const made = await propertyControls({ ask, specs: fields.map(specOf), lines });
-  const options = made.controls.map((control, at) => [fields[at][0], control]);
+  const options = made.controls.map((control, at) => [fields[at].option, control]);
   const edited = () => options.filter(([, control]) => control.edited);
   const values = () => Object.fromEntries(edited().map(([option, control]) => [option, control.value]));
   const commandsFor = (words, given) => (edited().length ? [command(words, given)] : []);
@@ -48,7 +34,7 @@ async function settingsForm(fields, effective) {
 
 function editSettings(settings, then) {
   const load = async () => {
-    const made = await settingsForm(SETTINGS, settings);
+    const made = await settingsForm(await loadFields("run"), settings);
     return { ...made, commands: () => made.commandsFor("patch set", made.values()) };
   };
   openEditor("Patch settings", load, { then });
@@ -56,11 +42,12 @@ function editSettings(settings, then) {
 
 function editSchedule(settings, then) {
   const load = async () => {
-    const made = await settingsForm(SCHEDULE, settings);
+    const fields = await loadFields("schedule");
+    const made = await settingsForm(fields, settings);
     const [when] = made.controls;
     const values = () => ({ ...made.values(), ...(when.value ? {} : { window: "off" }) });
     // A window means something only in its time zone, so a change of either is based on both.
-    const unchanged = () => SCHEDULE.map(([, name]) => made.basis(name));
+    const unchanged = () => fields.map(({ name }) => made.basis(name));
     return { ...made, unchanged, commands: () => made.commandsFor("patch schedule", values()) };
   };
   openEditor("Patch schedule", load, { then });
@@ -98,7 +85,8 @@ function reportCard(run) {
 }
 
 async function load(refresh) {
-  const { settings, next_window: next, due_window: due, obstacle, last_run: run } = await query("Patch", "status");
+  const [status, ofRun, ofSchedule] = await Promise.all([query("Patch", "status"), loadFields("run"), loadFields("schedule")]);
+  const { settings, next_window: next, due_window: due, obstacle, last_run: run } = status;
   const start = action("Patch now", command("patch run", {}), {
     icon: "play",
     kind: "primary",
@@ -113,8 +101,7 @@ async function load(refresh) {
     cardWith(
       { title: "Schedule", actions: edit("the schedule", () => editSchedule(settings, refresh)) },
       facts([
-        ["Window", shown("PatchSchedule")],
-        ["Time zone", shown("PatchTimeZone")],
+        ...ofSchedule.map(({ name, label }) => [label, shown(name)]),
         due && ["Waiting to start", `The run of ${due.start}`],
         obstacle && ["Blocked, because", h("bdi", obstacle)],
         next && ["Next window", `${next.start} to ${next.end}`],
@@ -122,7 +109,7 @@ async function load(refresh) {
     ),
     cardWith(
       { title: "Settings", actions: edit("the settings", () => editSettings(settings, refresh)) },
-      facts(SETTINGS.map(([, name, label]) => [label, shown(name)])),
+      facts(ofRun.map(({ name, label }) => [label, shown(name)])),
     ),
   ];
 }

@@ -21,7 +21,7 @@ import {
   table,
 } from "../../widgets/index.js";
 import { inBackground, propertyFacts } from "../groups/details.js";
-import { OTHER, SECTIONS, editSettings, loadSettings, specsOf } from "./setting-sections.js";
+import { editSettings, loadSettings, sectionTitles, specsOf } from "./setting-sections.js";
 import { Panel } from "./shared.js";
 
 const MAINTENANCE_TIMES = [
@@ -84,9 +84,9 @@ function maintenanceCard({ health }) {
   );
 }
 
-function settingsCard(title, lines, ...actions) {
+function settingsCard(title, loaded, ...actions) {
   const line = (spec) => {
-    const stored = lines.find((each) => each.name === spec.name);
+    const stored = loaded.lines.find((each) => each.name === spec.name);
     const text = displayed(spec, stored?.value ?? spec.default);
     const unset = command("config unset", { property: spec.name, private: true });
     const unchanged = [shown("cluster", "", PRIVATE + spec.name, stored?.value ?? null)];
@@ -97,9 +97,10 @@ function settingsCard(title, lines, ...actions) {
       stored && reset,
     ];
   };
+  const empty = "There are no properties of your own.";
   const made = cardWith(
     { title, actions: [...actions, editButton(title.toLowerCase(), () => editSettings(title))], flush: true },
-    table(["Setting", "Value", ""], specsOf(title, lines).map(line), { empty: "There are no properties of your own." }),
+    table(["Setting", "Value", ""], specsOf(title, loaded).map(line), { empty }),
   );
   made.classList.add("settings");
   return made;
@@ -118,7 +119,7 @@ function showDeliveries({ data: { node, channels } }) {
 }
 
 async function sections() {
-  const lines = await loadSettings();
+  const loaded = await loadSettings();
   const test = action("Send a test notification", command("notification test"), {
     role: "administrator",
     intro: "This node sends one message through every configured channel. That can take 30 seconds.",
@@ -127,9 +128,7 @@ async function sections() {
     done: "The test notification was delivered",
     then: showDeliveries,
   });
-  return [...Object.keys(SECTIONS), OTHER].map((title) =>
-    settingsCard(title, lines, title === "Notifications" && test),
-  );
+  return sectionTitles(loaded).map((title) => settingsCard(title, loaded, title === "Notifications" && test));
 }
 
 // The command does not wait, because this console stops with its node.
