@@ -15,7 +15,7 @@ from clussvc.resources.manifests import PACKAGES
 from cluster_cli import streams
 
 
-@dataclass(kw_only=True)
+@dataclass(kw_only=True, eq=False, repr=False)  # Each generated method slows down the start of every command.
 class ProgramSession(Session):
     """A session that prints to the standard streams, and asks at the terminal."""
 

@@ -23,7 +23,6 @@ An id is optional. It names a message whatever its wording.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from string import Formatter
 from typing import Any, Final, Protocol
 
 from clussvc.model.suggestions import Flag, Suggestion, Syntax
@@ -88,6 +87,8 @@ def fill(template: str, fields: Mapping[str, object], nested: Callable[[str], It
     if not fields:
         yield template
         return
+    from string import Formatter  # Most commands format no message, and this import compiles a long pattern.
+
     for text, name, specification, conversion in Formatter().parse(template):
         yield text
         if name is None:

@@ -5,7 +5,7 @@ An installed package has the same fields in its ``manifest.toml``; see :mod:`clu
 
 from __future__ import annotations
 
-from pathlib import Path
+import os
 from typing import Final
 
 from clussvc.admin.packages.discovery import Packages
@@ -58,5 +58,7 @@ BUILT_IN: Final = (
     ),
 )
 
-PACKAGES: Final = Packages(BUILT_IN, api_version=API_VERSION, templates=Path(__file__).with_name("templates"))
+_TEMPLATES: Final = os.path.join(os.path.dirname(__file__), "templates")
+
+PACKAGES: Final = Packages(BUILT_IN, api_version=API_VERSION, templates=_TEMPLATES)
 """The packages of this installation."""

@@ -11,7 +11,6 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.api.support.owners import Owner
-from clussvc.model.properties.common import QUANTITIES, is_writable
 from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import split_entry
@@ -116,9 +115,10 @@ class Properties:
         """Return all properties, each with the keys ``private`` and ``text``, which is its value with a unit."""
         private = self._private_rows()
         quantities = self._private_quantities() if private else {}
+        of_common = _common_quantities()
         return [
             {**row, "private": is_private, "text": _text(row["value"], known.get(row["name"].casefold()))}
-            for is_private, rows, known in ((False, self._common_rows(), QUANTITIES), (True, private, quantities))
+            for is_private, rows, known in ((False, self._common_rows(), of_common), (True, private, quantities))
             for row in rows
         ]
 
@@ -156,7 +156,7 @@ class Properties:
         self._refuse_misspellings([one.name for one in own])
         read = secret_values.read_files(secret_files, (one.name for one in own))
         values = Values(
-            converted(shared, QUANTITIES),
+            converted(shared, _common_quantities()),
             [*converted(own, self._private_quantities() if has_units(own) else {}), *read],
             [*secret, *(one.name for one in read)],
         )
@@ -251,6 +251,12 @@ class Properties:
         return str(self._session.call(api.resource.status(*self._name))[0]["type"])
 
 
+def _common_quantities() -> Mapping[str, units.Quantity]:
+    from clussvc.model.properties.common import QUANTITIES  # Listings import this module too, and need no units.
+
+    return QUANTITIES
+
+
 def _declarations(session: Session, type_name: str) -> Sequence[Mapping[str, Any]]:
     (info,) = session.call(api.resource_type.types(type_name))
     return info["private"]
@@ -299,13 +305,16 @@ def of_new_object(
     parameters: Sequence[Assigned] = (),
 ) -> Values:
     """Split the settings of an object that is being created into common and private properties."""
+    from clussvc.model.properties.common import is_writable
+
     refuse_repetitions(settings)
     shared = [one for one in settings if is_writable(kind, one.name)]
     own = [*(one for one in settings if one not in shared), *parameters]
     refuse_repetitions(own)
     read = secret_values.read_files(secret_files, (one.name for one in own))
     private = converted(own, quantities() if has_units(own) else {})
-    return Values(converted(shared, QUANTITIES), [*private, *read], [*secret, *(one.name for one in read)])
+    common = converted(shared, _common_quantities())
+    return Values(common, [*private, *read], [*secret, *(one.name for one in read)])
 
 
 def _text(value: object, quantity: units.Quantity | None) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-from pathlib import Path
 from typing import Final
 
 from clussvc.plugin.commands.session import UsageError
@@ -32,11 +31,12 @@ def _is_in_shell_script() -> bool:
     try:
         if os.getpgid(parent) != os.getpgrp():
             return False  # An interactive shell gives each command a process group of its own.
-        command_line = os.fsdecode(Path(f"/proc/{parent}/cmdline").read_bytes())
+        with open(f"/proc/{parent}/cmdline", "rb") as file:
+            command_line = os.fsdecode(file.read())
     except OSError:
         return False
     program, *arguments = command_line.rstrip("\0").split("\0")
-    if Path(program).name not in _SHELLS:
+    if os.path.basename(program) not in _SHELLS:
         return False
     for argument in arguments:
         if _COMMAND_OR_INTERACTIVE.fullmatch(argument):

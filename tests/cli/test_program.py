@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import json
 import os
 import subprocess
@@ -173,15 +174,18 @@ def test_nlb_from_another_machine(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("line", "unneeded"),
     [
-        ("group", ("click", "cluster_cli.verbs.program")),
-        ("status", ("cluster_cli.verbs.commands.groups", "cluster_cli.verbs.properties")),
+        ("group", ("click", "cluster_cli.verbs.program", "clussvc.model.properties.common")),
+        ("status", ("cluster_cli.commands.services.group", "cluster_cli.commands.properties")),
         (
             "group list --all",
-            ("cluster_cli.verbs.commands.resources", "cluster_cli.output.overview", "difflib", "locale"),
+            ("cluster_cli.commands.services.resource", "clussvc.plugin.commands.output.health", "difflib", "locale"),
         ),
+        ("node list", ("clussvc.admin.operations.client",)),
+        ("config get", ("clussvc.admin.operations.client", "clussvc.model.config")),
     ],
 )
 def test_a_status_command_imports_nothing_heavy(tmp_path: Path, line: str, unneeded: tuple[str, ...]) -> None:
+    assert all(map(importlib.util.find_spec, unneeded)), "a module has moved, so it would never be found"
     socket = str(tmp_path / "admin.sock")
     program = (
         "import atexit, os, sys\n"

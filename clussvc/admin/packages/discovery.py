@@ -1,6 +1,7 @@
 """Finds installed packages by the entry point group ``clussvc.plugins``, without running any of their code.
 
-The entry points are read directly, because importing ``importlib.metadata`` would slow down every command.
+The entry points are read directly, because importing ``importlib.metadata`` would slow down every command. For the
+same reason, ``pathlib`` is imported only where a caller needs a ``Path``.
 """
 
 from __future__ import annotations
@@ -11,13 +12,15 @@ import os
 import re
 import sys
 from collections.abc import Collection, Iterator, Sequence
-from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.api.requests import DECLARED, MODULES, Declaration
 from clussvc.model.errors import ClusterError
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 ENTRY_POINT_GROUP: Final = "clussvc.plugins"
 BROKEN: Final = "plugin-broken"
@@ -29,13 +32,19 @@ _KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int, "
 class Packages:
     """The packages of this release and the installed ones. The service and the front ends pass it down."""
 
-    def __init__(self, built_in: Sequence[Manifest], *, api_version: int, templates: Path | None = None) -> None:
+    def __init__(self, built_in: Sequence[Manifest], *, api_version: int, templates: str = "") -> None:
         """``api_version`` is that of the plug-in interface."""
         self.built_in = tuple(built_in)
-        self.templates = templates
-        """The directory of this release's templates that belong to no package."""
+        self._templates = templates
         self._api_version = api_version
         self._installed: tuple[Manifest, ...] | None = None
+
+    @property
+    def templates(self) -> Path | None:
+        """The directory of this release's templates that belong to no package."""
+        from pathlib import Path
+
+        return Path(self._templates) if self._templates else None
 
     def installed(self, *, fresh: bool = False) -> tuple[Manifest, ...]:
         """Return the installed packages. With ``fresh``, also those that were installed since the last call."""
@@ -83,6 +92,8 @@ class Packages:
 
 def directory_of(manifest: Manifest) -> Path:
     """Return the directory of a package that has no ``problem``."""
+    from pathlib import Path
+
     return Path(manifest.directory or Path(__file__).parents[3].joinpath(*manifest.package.split(".")))
 
 
@@ -104,9 +115,9 @@ def _entry_points() -> Iterator[tuple[str, str]]:
         except OSError:
             continue
         for name in names:
-            with contextlib.suppress(OSError, ValueError):
-                text = Path(directory, name, "entry_points.txt").read_text(encoding="utf-8")
-                section = text.partition(f"[{ENTRY_POINT_GROUP}]")[2].partition("\n[")[0]
+            path = os.path.join(directory, name, "entry_points.txt")
+            with contextlib.suppress(OSError, ValueError), open(path, encoding="utf-8") as file:
+                section = file.read().partition(f"[{ENTRY_POINT_GROUP}]")[2].partition("\n[")[0]
                 yield from re.findall(r"^(\S+?) *= *(\S+)", section, re.MULTILINE)
 
 
@@ -128,6 +139,8 @@ def _manifest(word: str, package: str, taken_objects: Collection[str], api_versi
 
 def _locate(package: str) -> Path:
     """Return the directory of a package. Unlike ``find_spec`` of a dotted name, this does not import its parents."""
+    from pathlib import Path
+
     from clussvc.admin.packages.import_paths import find_package
 
     top, *rest = package.split(".")

@@ -1,4 +1,8 @@
-"""How a command previews, starts and follows an operation."""
+"""How a command previews, starts and follows an operation.
+
+The client of operations is imported on use. It loads the whole engine, and the modules that declare short commands
+such as ``group list`` import this one.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,6 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from clussvc.admin.client import CommandRefused
-from clussvc.admin.operations import client
 from clussvc.api.requests import Change, Start
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.risks import ALL
@@ -50,6 +53,8 @@ def complete(
 
 def plan_of(session: Session, start: Start) -> OperationPreview:
     """Return what an operation would do, and collect the consent for its risks. It is refused if its start would be."""
+    from clussvc.admin.operations import client
+
     planned = client.preview(session.client, start)
     if not planned["details"].get("problems"):
         session.accept_risks(client.risks_of(planned))
@@ -60,6 +65,8 @@ def follow(
     session: Session, start: Start, limit_s: float | None, *, in_client: bool = False, until: Until | None = None
 ) -> OperationRow:
     """Start an operation, show its progress, and return its row, even if it has failed."""
+    from clussvc.admin.operations import client
+
     session.begin_change()
     latest: list[OperationRow] = []
 

@@ -58,7 +58,7 @@ class UsageError(CommandFailed):
         super().__init__(87, message, "bad-argument")
 
 
-@dataclass(kw_only=True)
+@dataclass(kw_only=True, eq=False, repr=False)  # Each generated method slows down the start of every command.
 class Session:
     """One run of a command. A front end subclasses it, to print and to ask."""
 

@@ -1,5 +1,6 @@
 """A property or a setting is declared once, completely, and in a module that short commands can afford to import."""
 
+import contextlib
 import re
 import subprocess
 import sys
@@ -68,10 +69,9 @@ def test_properties_of_the_same_name_have_the_same_quantity():
 
 @pytest.mark.parametrize("syntax", get_args(Syntax))
 def test_every_syntax_has_a_check(syntax):
-    try:
+    """A missing check would be a KeyError."""
+    with contextlib.suppress(ValueError):
         check_value(Setting(name="Example", syntax=syntax, doc=""), "?")
-    except ValueError as error:
-        assert str(error)
 
 
 def test_the_default_of_a_setting_passes_its_check():
