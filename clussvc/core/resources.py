@@ -13,7 +13,8 @@ from clussvc.groups.autonomy.permits import PeersConsulted
 from clussvc.groups.owner.exposure import UnsuspendableGroups
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, LEFTOVERS, OverlapTracker
-from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX, OwnedGroups
+from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.groups.owner.state_reports import LINES_PER_REPORT_MAX
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension_queue import SuspensionQueue
 from clussvc.groups.resources.monitor_pool import is_autonomous

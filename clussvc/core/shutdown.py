@@ -17,7 +17,7 @@ from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
 from clussvc.groups.owner.handover import awaits_remote_stop, groups_to_stop, shutdown_reason
-from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX
+from clussvc.groups.owner.state_reports import LINES_PER_REPORT_MAX
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
