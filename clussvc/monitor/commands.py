@@ -25,7 +25,7 @@ from clussvc.monitor.calls.workers import CallKind
 from clussvc.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.monitor.failsafe.deadman import Deadman, StartGate
 from clussvc.monitor.failsafe.terminate_requests import TerminateRequests
-from clussvc.monitor.handle import ResourceHandle
+from clussvc.monitor.handle.resource_handle import ResourceHandle
 from clussvc.monitor.isolation.threads import acting_for
 from clussvc.monitor.resource_slot import Announcing, FollowsGroup, ResourceSlot
 from clussvc.monitor.state_table import StateTable

@@ -11,7 +11,7 @@ from clussvc.model.monitor_messages import BringOnline, LiveMigration, ResourceS
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.workers import Call
-from clussvc.monitor.handle import ResourceHandle
+from clussvc.monitor.handle.resource_handle import ResourceHandle
 
 
 class TypeInstance(Protocol):

@@ -85,7 +85,7 @@ from clussvc.monitor.failsafe.terminate_requests import Survivors, TerminateRequ
 from clussvc.monitor.failsafe.terminator import Terminator
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.fd_watcher import FdWatcher
-from clussvc.monitor.handle import HandleSink, ResourceHandle
+from clussvc.monitor.handle.resource_handle import HandleSink, ResourceHandle
 from clussvc.monitor.isolation import threads
 from clussvc.monitor.local_replica import RunningReplica
 from clussvc.monitor.logs import script_output

@@ -26,7 +26,7 @@ from clussvc.monitor.calls.timeouts import CallTracker, short_timeout_ms
 from clussvc.monitor.calls.workers import Call, CallKind, CallOutcome, CallPool
 from clussvc.monitor.entry_points import TERMINATE_TIMEOUT_MS, EntryPoints
 from clussvc.monitor.failsafe.terminator import abort_calls
-from clussvc.monitor.handle import KILL_MARGIN_MS
+from clussvc.monitor.handle.resource_handle import KILL_MARGIN_MS
 from clussvc.monitor.poll_schedule import Poll, PollKind, PollSchedule
 from clussvc.monitor.process.tags import ProcessTags
 from clussvc.monitor.resource_slot import ResourceSlot, Termination

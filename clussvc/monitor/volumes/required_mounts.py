@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ResourceSpec
-from clussvc.monitor.handle import ResourceHandle
+from clussvc.monitor.handle.resource_handle import ResourceHandle
 from clussvc.monitor.resource_slot import ResourceSlot
 from clussvc.state.replication.takeover import MOUNT_MISSING
 from clussvc.system.storage.mounts import mount_problems

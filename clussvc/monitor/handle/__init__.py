@@ -1,0 +1,1 @@
+"""The ``Resource`` object of resource types and scripts, and the parts that hold its state."""
