@@ -85,7 +85,8 @@ from clussvc.monitor.failsafe.terminate_requests import Survivors, TerminateRequ
 from clussvc.monitor.failsafe.terminator import Terminator
 from clussvc.monitor.failsafe.undo_log import UndoLog
 from clussvc.monitor.fd_watcher import FdWatcher
-from clussvc.monitor.handle.resource_handle import HandleSink, ResourceHandle
+from clussvc.monitor.handle.resource_handle import ResourceHandle
+from clussvc.monitor.handle.sink import HandleSink
 from clussvc.monitor.isolation import threads
 from clussvc.monitor.local_replica import RunningReplica
 from clussvc.monitor.logs import script_output

@@ -17,7 +17,8 @@ from clussvc.model.states import StateChangeReason
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.failsafe.deadman import StartGate
 from clussvc.monitor.failsafe.undo_log import UndoLog
-from clussvc.monitor.handle.resource_handle import HandleSink, ResourceHandle
+from clussvc.monitor.handle.resource_handle import ResourceHandle
+from clussvc.monitor.handle.sink import HandleSink
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.outputs import Outputs
 from clussvc.monitor.process.spawner import Spawner

@@ -1,0 +1,47 @@
+"""The file descriptors that the monitor's main loop watches for one resource."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from clussvc.model.ids import ResourceId
+from clussvc.monitor.fd_watcher import with_failure_limit
+from clussvc.monitor.handle.reporter import Reporter
+from clussvc.monitor.handle.sink import HandleSink
+from clussvc.monitor.isolation import arguments
+
+
+class WatchedFds:
+    """Adds and removes the watches of one resource. A handler that keeps failing is removed."""
+
+    def __init__(
+        self, resource: ResourceId, sink: HandleSink, reporter: Reporter, raise_warning: Callable[[str, str], None]
+    ) -> None:
+        self._resource = resource
+        self._sink = sink
+        self._reporter = reporter
+        self._raise_warning = raise_warning
+        self._fds: dict[object, int] = {}
+        """The watched descriptors, by the number or file object that was passed."""
+
+    def __contains__(self, fd: int) -> bool:
+        return fd in self._fds
+
+    def watch(self, fd: int, handler: Callable[[], None]) -> None:
+        """Call ``handler`` in the main loop when ``fd`` is readable."""
+        if handler is not None:
+            arguments.check_function("handler", handler)
+            handler = with_failure_limit(handler, lambda: self._abandon(fd))
+        number = self._fds[fd] = arguments.descriptor(fd)
+        self._sink.watch(self._resource, number, handler)
+        self._reporter.pace()
+
+    def unwatch(self, fd: int) -> None:
+        """Remove the watch, if there is one."""
+        if (number := self._fds.pop(fd, None)) is not None:
+            self._sink.watch(self._resource, number, None)
+
+    def _abandon(self, fd: int) -> None:
+        self.unwatch(fd)
+        text = "an event handler keeps failing and is no longer called. See the service log, then restart the resource"
+        self._raise_warning("event-handler", text)
