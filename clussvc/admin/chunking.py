@@ -23,7 +23,7 @@ from clussvc.api.support.sizes import REQUEST_BYTES_MAX, too_many_bytes
 from clussvc.model.errors import ClusterError
 
 if TYPE_CHECKING:
-    from clussvc.admin.admission import Admission
+    from clussvc.admin.serving.admission import Admission
 
 CHUNK_BYTES: Final = 2 * 1024 * 1024
 """The size of one chunk. Base64 encoding adds a third, and the result still fits into a message."""

@@ -10,7 +10,7 @@ socket and a TLS port cannot coexist), and cache their TLS contexts indefinitely
 * every connection has its own Pyro5 daemon and handlers, which know the caller; nothing is shared or looked up;
 * each message header is checked before the body is read: only JSON is decoded, and compressed, oversized and one-way
   messages are rejected (the last would start threads without limit);
-* large requests take turns (:mod:`clussvc.admin.admission`), and are decoded in steps that let the core run.
+* large requests take turns (:mod:`clussvc.admin.serving.admission`), and are decoded in steps that let the core run.
 
 The parts are in :mod:`clussvc.admin.serving`. Clients may be ours, or any Pyro5 proxy with the JSON serializer.
 
@@ -35,11 +35,11 @@ import Pyro5.errors
 
 from clussvc.admin import chunking
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.admission import Admission, Lanes
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.handlers.support.authorization import is_locked_out
 from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid
+from clussvc.admin.serving.admission import Admission, Lanes
 from clussvc.admin.serving.connection import Connection, configure_pyro
 from clussvc.admin.serving.listener import ConnectionSlot, Listener
 from clussvc.admin.serving.pyro_daemon import ConnectionDaemon

@@ -18,7 +18,7 @@ from typing import Any
 
 import structlog
 
-from clussvc.admin.admission import LARGE_WORK
+from clussvc.admin.serving.admission import LARGE_WORK
 from clussvc.consensus.database.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
 from clussvc.core.events import (

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.admission import LARGE_WORK
 from clussvc.admin.checks.deploy_tokens import caller_of_steps
 from clussvc.admin.packages import guard, scope
 from clussvc.admin.packages.manifest import Manifest
 from clussvc.admin.roles import Caller, Role, find_role
+from clussvc.admin.serving.admission import LARGE_WORK
 from clussvc.api.engine.cluster import Cancelled, Failed, Interrupted
 from clussvc.api.engine.kind import find_kind
 from clussvc.api.engine.leftovers import abandoned_progress

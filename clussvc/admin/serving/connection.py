@@ -12,7 +12,7 @@ import Pyro5.protocol
 import Pyro5.serializers
 import Pyro5.socketutil
 
-from clussvc.admin.admission import MEDIUM_BYTES_MAX, Admission
+from clussvc.admin.serving.admission import MEDIUM_BYTES_MAX, Admission
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 from clussvc.api.support import json_steps
 

@@ -13,9 +13,9 @@ import Pyro5.server
 
 from clussvc.admin import chunking
 from clussvc.admin.access import ClusterAccess
-from clussvc.admin.admission import SMALL_BYTES_MAX
 from clussvc.admin.handlers.base import Handler
 from clussvc.admin.roles import Caller
+from clussvc.admin.serving.admission import SMALL_BYTES_MAX
 from clussvc.admin.serving.connection import Connection
 from clussvc.admin.serving.listener import ConnectionSlot
 from clussvc.admin.views import dto

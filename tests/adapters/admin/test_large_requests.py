@@ -13,10 +13,11 @@ from concurrent.futures import ThreadPoolExecutor
 import Pyro5.protocol
 import pytest
 
-from clussvc.admin import admission, chunking
+from clussvc.admin import chunking
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.handlers import configuration
 from clussvc.admin.roles import Role
+from clussvc.admin.serving import admission
 from clussvc.api.support import json_steps
 from clussvc.api.support.sizes import POLL, REQUEST
 from clussvc.model.errors import ClusterError

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from clussvc.admin.client import connect
-from clussvc.plugin.commands.output import impact
+from cluster_cli import streams
 from cluster_cli.cluster_exe.execution import run_command
 from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.commands.services import moving
@@ -36,7 +36,7 @@ def answer(monkeypatch):
     """Return a function that puts the commands at a terminal, on which the administrator types that text."""
 
     def typed(text):
-        monkeypatch.setattr(impact, "at_terminal", lambda: True)
+        monkeypatch.setattr(streams, "at_terminal", lambda: True)
         monkeypatch.setattr(sys, "stdin", io.StringIO(text))
 
     return typed

@@ -2,8 +2,8 @@
 
 import threading
 
-from clussvc.admin import admission
-from clussvc.admin.admission import QUERY_TURNS, QueryTurns
+from clussvc.admin.serving import admission
+from clussvc.admin.serving.admission import QUERY_TURNS, QueryTurns
 
 
 def holders(turns, work):

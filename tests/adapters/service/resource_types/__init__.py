@@ -1,0 +1,1 @@
+"""How the service inspects and probes resource types."""
