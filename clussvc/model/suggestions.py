@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
@@ -78,8 +79,6 @@ FLAGS: Final = {
 
 def command(*words: str) -> str:
     """Return a Linux-style ``cluster`` command line that can be pasted into a shell, for use in plain text."""
-    import shlex  # Every command imports this module, and few suggest anything.
-
     return shlex.join(("cluster", *words))
 
 
