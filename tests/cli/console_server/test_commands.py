@@ -174,7 +174,7 @@ def test_a_careless_new_command_is_refused(page, machine, monkeypatch, misdeed):
         return Screen(text="", data=None)
 
     command = declaration.Command(("group", "new"), "query", careless, (declaration.argument("text", kinds.TEXT),))
-    monkeypatch.setitem(declaration._DECLARED, command.path, command)
+    monkeypatch.setitem(declaration.DECLARED, command.path, command)
 
     assert page.refusal(call("group new", text=str(machine))).code == "needs-terminal"
 
@@ -237,7 +237,7 @@ def test_a_command_that_reconnects_keeps_the_role(page, monkeypatch):
         return Screen(text="", data=session.call(api.upkeep.certificates()))
 
     monkeypatch.setitem(
-        declaration._DECLARED, ("group", "new"), declaration.Command(("group", "new"), "query", reconnecting, ())
+        declaration.DECLARED, ("group", "new"), declaration.Command(("group", "new"), "query", reconnecting, ())
     )
     page.sign_in(Role.OPERATOR)
 
