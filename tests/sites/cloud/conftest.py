@@ -33,7 +33,7 @@ ip address add {OWN_ADDRESS}/24 dev eth0
 """
 READY = """
 import json, sys
-from clussvc.plugin.sdk.catalogue import TypeCatalogue
+from clussvc.resources.catalogue import installed_types
 print(json.dumps(installed_types().find(sys.argv[1]).ready(json.loads(sys.argv[2]))))
 """
 

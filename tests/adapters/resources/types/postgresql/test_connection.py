@@ -99,7 +99,7 @@ def test_a_connection_to_a_stopped_server_times_out(server):
 
 def test_psycopg_is_loaded_on_first_use_and_its_absence_is_reported():
     code = (
-        "import sys; from clussvc.plugin.sdk.catalogue import built_in_declarations; built_in_declarations();"
+        "import sys; from clussvc.resources.catalogue import built_in_declarations; built_in_declarations();"
         "assert 'psycopg' not in sys.modules; sys.modules['psycopg'] = None;"
         f"from {SqlSession.__module__} import driver_problems; print(driver_problems())"
     )
