@@ -142,7 +142,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
     """Run all measurements on one disk."""
     with tempfile.TemporaryDirectory() as name:
         file = _node_config(Path(name))
-        quorum: Quorum = choose(QuorumRequest(place=place, force=True), file)
+        quorum: Quorum = choose(QuorumRequest(place=place, erase=True), file)
         held = threading.Event()
         log = DiskLogThread(
             node_id=NodeId(1),

@@ -22,7 +22,7 @@ CONFIGURATIONS = Path(__file__).parent / "configurations"
 
 def _compare_file(file: Path, cache: Path | None, *, everything: bool) -> Counter[str]:
     try:
-        text = read_text(file.read_bytes())
+        text = read_text(file.read_bytes(), file)
         plan = translate(text)
     except (OSError, ValueError, CommandFailed) as error:
         print(f"{file.stem}: unreadable: {error}")
