@@ -103,6 +103,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),
         *("failures", "since_ms", "restarting", "pinned", "replaced", "start"),
     ),
+    "Network": later_fields("network"),
     "FenceDevice": (*later_fields("fence"), "enabled", "secret_properties"),
 }
 """The later fields of each configuration class, by tag. No name may be removed, because digests would change.
