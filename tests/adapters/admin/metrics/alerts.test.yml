@@ -1,5 +1,5 @@
 # When the alerts fire, and when they do not. Run with 'promtool test rules'.
-rule_files: [../../../packaging/monitoring/alerts.yml]
+rule_files: [../../../../packaging/monitoring/alerts.yml]
 evaluation_interval: 30s
 
 tests:
