@@ -132,7 +132,15 @@ def _items(value: object) -> tuple[str, ...]:
     return tuple(str(each) for each in items if isinstance(each, str | int))
 
 
-_ALLOWED_METHODS: Final = ("view", "node_id", "installed_types", "type_faults", "certificate_ends", "history")
+_ALLOWED_METHODS: Final = (
+    "view",
+    "node_id",
+    "packages",
+    "installed_types",
+    "type_faults",
+    "certificate_ends",
+    "history",
+)
 
 
 class UnprivilegedAccess:

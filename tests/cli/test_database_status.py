@@ -9,6 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from clussvc.admin.metrics.replication import replication_families
+from clussvc.admin.views.health import database_reports
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.diagnostics.status.report import group_report
@@ -18,6 +19,7 @@ from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
 from clussvc.plugin.commands.output.databases import summary
+from clussvc.resources.manifests import PACKAGES
 from clussvc.resources.types.postgresql.exporter import metrics as database_families
 from clussvc.resources.types.postgresql.exporter.health_check import database_health
 from clussvc.state.result import with_resources
@@ -56,7 +58,8 @@ def figures(config, *by_node):
 
 
 def assessed(config, *by_node, view=MEMBER):
-    return Assessment(config, view, 10_000_000, figures=figures(config, *by_node))
+    reports = database_reports(PACKAGES)
+    return Assessment(config, view, 10_000_000, figures=figures(config, *by_node), database_reports=reports)
 
 
 def line(found):

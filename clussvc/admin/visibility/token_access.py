@@ -28,7 +28,17 @@ from clussvc.model.view import LiveView
 from clussvc.state.updates import Batch, Update
 
 _METHODS_WITHOUT_TEXT: Final = frozenset(
-    {"audit", "certificate_ends", "clocks_ms", "figures", "installed_types", "node_id", "redactor", "wait_for_index"}
+    {
+        "audit",
+        "certificate_ends",
+        "clocks_ms",
+        "figures",
+        "installed_types",
+        "node_id",
+        "packages",
+        "redactor",
+        "wait_for_index",
+    }
 )
 """The methods of the access that return no text of a group."""
 _NAMING_EVENTS: Final = ("group.created", "group.renamed", "resource.created", "resource.renamed")

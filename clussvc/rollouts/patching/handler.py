@@ -15,7 +15,6 @@ from clussvc.admin.impact import consequences
 from clussvc.admin.typed_queries import NoAnswer, NodeTopic
 from clussvc.api.engine.typed_state import to_json
 from clussvc.api.requests import encoded
-from clussvc.api.results.patching import PatchHost, PatchJob
 from clussvc.diagnostics.status.patching import next_window, patch_report, window_obstacle, window_row
 from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.groups.impact.task_runs import running_tasks, stop_caution
@@ -44,6 +43,8 @@ if TYPE_CHECKING:
     from clussvc.api.results.patching import (
         PatchDifference,
         PatchFailure,
+        PatchHost,
+        PatchJob,
         PatchLimits,
         PatchMove,
         PatchNodeState,
@@ -130,7 +131,7 @@ class PatchHandler(Handler):
         }
 
     def _planned(self, node: Node, host: HostFacts | NoAnswer, *, reboots: bool, simulates: bool) -> PlannedNode:
-        facts = PatchHost(silent=host.reason) if isinstance(host, NoAnswer) else cast("PatchHost", to_json(host))
+        facts: PatchHost = {"silent": host.reason} if isinstance(host, NoAnswer) else cast("PatchHost", to_json(host))
         return {
             "node": node.name,
             "state": node.state.value,
@@ -254,7 +255,7 @@ class PatchHandler(Handler):
         question = JobQuestion(operation=self.caller.operation, action=Action(action))
         job = _JOBS.ask(self.access, question, [node])[node]
         if isinstance(job, NoAnswer):
-            return PatchJob(silent=job.reason)
+            return {"silent": job.reason}
         return cast("PatchJob", without_nulls(to_json(job)))
 
     def _require_run(self) -> None:

@@ -36,7 +36,7 @@ def test_there_is_no_second_table_of_names():
     """If this fails, put what the table says into the declarations, and derive it from them."""
     names = {declared.name for declared in (*COMMON, *ALL_SETTINGS)}
     tables = set()
-    for pattern in ("clussvc/**/*.py", "cluster_cli/**/*.py", "cluster_cli/**/*.js", "tests/docs/generate/*.py"):
+    for pattern in ("clussvc/**/*.py", "cluster_cli/**/*.py", "cluster_cli/**/*.js", "tests/*/generate/*.py"):
         for path in ROOT.glob(pattern):
             named = names.intersection(SEVERAL_WORDS.findall(path.read_text()))
             if len(named) >= TABLE_NAMES_MIN:
