@@ -1,1 +1,1 @@
-"""The user interfaces: the commands ``cluster`` and ``nlb``, and the web console."""
+"""The front ends: the commands ``cluster`` and ``nlb``, the web console, the HTTP API, importers and the lab."""

@@ -7,6 +7,7 @@ import functools
 import graphlib
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -56,6 +57,12 @@ PURE_STANDARD_LIBRARY = {
 }  # fmt: skip
 """The only modules outside the project that a pure package may import."""
 
+IMPURE_CALLS = re.compile(
+    r"open|input|print|.*\b(?:datetime|date)\.(?:now|utcnow|today)|posixpath\.(?:exists|realpath)"
+)
+"""The ways in which a pure package could reach the outside world without another import."""
+IMPORTERS = ("import_module", "resolve_name", "__import__")
+
 MODULES = {
     ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
     for package in ("clussvc", "cluster_cli")
@@ -71,6 +78,10 @@ class Imports(NamedTuple):
     """The modules imported under ``TYPE_CHECKING``."""
 
 
+def _is_for_type_checker(node: ast.AST) -> bool:
+    return isinstance(node, ast.If) and ast.unparse(node.test) in ("TYPE_CHECKING", "typing.TYPE_CHECKING")
+
+
 @functools.cache
 def imports(path: Path) -> Imports:
     """Return every module that the file imports anywhere."""
@@ -84,7 +95,7 @@ def imports(path: Path) -> Imports:
             assert node.level == 0, f"{path}: relative import"
             names = [f"{node.module}.{alias.name}" for alias in node.names]
             modules.update(name if name in MODULES else node.module for name in names)
-        elif isinstance(node, ast.If) and ast.unparse(node.test).endswith("TYPE_CHECKING"):
+        elif _is_for_type_checker(node):
             pending += [(child, found.for_types) for child in node.body]
             pending += [(child, modules) for child in node.orelse]
         elif not isinstance(node, ast.expr):
@@ -104,27 +115,70 @@ def floor_of(module: str) -> Floor:
     return floors[0]
 
 
-def is_allowed(module: str, imported: str) -> bool:
+def objection(module: str, imported: str) -> str:
+    """Return why the module may not import the other one, or an empty string."""
     floor = floor_of(module)
-    if is_within(imported, *PROJECT):
-        return FLOORS.index(floor_of(imported)) >= FLOORS.index(floor)
-    return not floor.is_pure or imported in PURE_STANDARD_LIBRARY
+    if not is_within(imported, *PROJECT):
+        if floor.is_pure and imported not in PURE_STANDARD_LIBRARY:
+            return f"{floor.package} is pure. If that module is pure too, add it to PURE_STANDARD_LIBRARY"
+        return ""
+    other = floor_of(imported)
+    if FLOORS.index(other) < FLOORS.index(floor):
+        return f"{other.package} is above {floor.package}. See docs/architecture.md#the-floors"
+    return ""
 
 
-def named_modules(text: str) -> set[str]:
-    """Return the modules whose names begin a string. Programs are left out, because they are started, not imported."""
-    names = set(re.findall(r"""["']((?:clussvc|cluster_cli)(?:\.\w+)+)""", text)) & MODULES.keys()
-    names.discard("clussvc.service")  # That is also the systemd unit.
-    return {name for name in names if 'if __name__ == "__main__":' not in MODULES[name].read_text()}
+def _module_named_by(text: str) -> str:
+    """Return the module of the product with whose name a string begins, or an empty string."""
+    name = re.match(r"[\w.]*", text)[0]
+    while "." in name and name not in MODULES:
+        name = name.rpartition(".")[0]
+    return name if "." in name else ""
+
+
+def _is_program(module: str) -> bool:
+    is_systemd_unit = module == "clussvc.service"
+    return is_systemd_unit or 'if __name__ == "__main__":' in MODULES[module].read_text()
+
+
+def needs_of(source: str) -> Iterator[tuple[int, str]]:
+    """Yield each module that the source imports or names in a string, with the line. A program may be named."""
+    for node in syntax_trees.nodes_of(syntax_trees.parse(source)):
+        match node:
+            case ast.Import(names):
+                yield from ((node.lineno, alias.name) for alias in names)
+            case ast.ImportFrom(module, names):
+                for name in (f"{module}.{alias.name}" for alias in names):
+                    yield node.lineno, name if name in MODULES or name in PURE_STANDARD_LIBRARY else module
+            case ast.Call(function, [ast.Constant(str(name)), *_]) if ast.unparse(function).endswith(IMPORTERS):
+                yield node.lineno, name.partition(":")[0]
+            case ast.Constant(str(text)) if text.startswith(("clussvc.", "cluster_cli.")):
+                module = _module_named_by(text)
+                if module and not _is_program(module):
+                    yield node.lineno, module
+
+
+def violations(module: str, source: str) -> list[str]:
+    """Return a sentence for each line that the module's floor forbids."""
+    is_pure = floor_of(module).is_pure
+    guards = (node for node in syntax_trees.parse(source).body if _is_for_type_checker(node))
+    lines_for_types = {line for guard in guards for line in range(guard.lineno, guard.body[-1].end_lineno + 1)}
+    sentences = []
+    for line, name in sorted(set(needs_of(source))):
+        if line in lines_for_types and not is_within(name, *PROJECT):
+            continue  # A pure package may be given a value of any type, such as a seeded random.Random.
+        if reason := objection(module, name):
+            sentences.append(f"{module}, line {line}, needs {name}, but {reason}.")
+    for node in syntax_trees.nodes_of(syntax_trees.parse(source)) if is_pure else ():
+        if isinstance(node, ast.Call) and IMPURE_CALLS.fullmatch(called := ast.unparse(node.func)):
+            sentences.append(
+                f"{module}, line {node.lineno}, is pure, but calls {called}. Take the result as an argument."
+            )
+    return sentences
 
 
 def test_packages_import_only_those_below_them():
-    forbidden = []
-    for module, path in MODULES.items():
-        at_run_time, for_types = imports(path)
-        of_project = {name for name in for_types if is_within(name, *PROJECT)}
-        needed = at_run_time | of_project | named_modules(path.read_text())
-        forbidden += [f"{module} needs {name}" for name in sorted(needed) if not is_allowed(module, name)]
+    forbidden = [sentence for module, path in MODULES.items() for sentence in violations(module, path.read_text())]
 
     assert not forbidden, "\n".join(forbidden)
 
@@ -137,28 +191,31 @@ def test_the_pure_floors_are_the_lowest():
 
 
 @pytest.mark.parametrize(
-    ("module", "imported"),
+    ("module", "source"),
     [
-        ("clussvc.core.node", "time"),
-        ("clussvc.groups.progress", "clussvc.system.files"),
-        ("clussvc.model.levels", "clussvc.groups.progress"),
-        ("clussvc.plugin.jobs", "clussvc.resources.catalogue"),
-        ("clussvc.service.main", "cluster_cli.lab.demo"),
+        ("clussvc.core.node", "import time"),
+        ("clussvc.core.node", "import_module('time')"),
+        ("clussvc.core.node", "datetime.datetime.now()"),
+        ("clussvc.core.node", "open('x')"),
+        ("clussvc.groups.progress", "def late():\n    from clussvc.system import files"),
+        ("clussvc.model.levels", "if TYPE_CHECKING:\n    import clussvc.groups.progress"),
+        ("clussvc.plugin.jobs", "TARGET = 'clussvc.resources.catalogue:BUILT_IN'"),
+        ("clussvc.plugin.jobs", "importlib.import_module('clussvc.service.main')"),
+        ("clussvc.service.main", "import_module('cluster_cli')"),
     ],
 )
-def test_the_rule_refuses_a_wrong_import(module, imported):
-    assert not is_allowed(module, imported)
+def test_the_rule_refuses(module, source):
+    assert len(violations(module, source)) == 1
 
 
-def test_a_name_in_a_string_counts_unless_it_is_a_program():
-    text = 'import_module("clussvc.service.daemon"); run("-m", "clussvc.service.monitor_main")'
-
-    assert {"clussvc.service.daemon"} == named_modules(text)
+def test_a_program_of_a_higher_floor_can_be_started():
+    assert [] == violations("clussvc.plugin.jobs", "run('-m', 'clussvc.service.monitor_main')")
 
 
-def test_the_product_cannot_import_a_package_outside_the_list():
+@pytest.mark.parametrize(("module", "source"), [("clussvc.service.main", "import tests.lab"), ("clussvc.helpers", "")])
+def test_a_module_outside_the_list_is_refused(module, source):
     with pytest.raises(AssertionError, match="on no floor"):
-        is_allowed("clussvc.service.main", "tests.lab.browser")
+        violations(module, source)
 
 
 def test_there_is_no_import_cycle():

@@ -56,6 +56,7 @@ _READ_ONLY_METHODS: Final = (
     "redactor",
     "view",
     "node_id",
+    "packages",
     "installed_types",
     "type_faults",
     "call_hook",

@@ -1,4 +1,7 @@
-"""When the replicas of a service must be compared, and who takes part; see :mod:`..replication.rules.comparison`."""
+"""When the replicas of a service must be compared, and who takes part.
+
+:mod:`clussvc.state.replication.comparison` has the comparison itself.
+"""
 
 from __future__ import annotations
 

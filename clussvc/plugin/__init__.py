@@ -1,7 +1,7 @@
 """What resource types build on: base classes, replication, jobs, and the declarations of requests and commands.
 
 The public interface is the ``__all__`` of each of ``PUBLIC_MODULES``; see docs/plugins/index.md. A name that lower
-floors need too, such as ``ClusterError`` or ``ApiObject``, is defined there. The rest of this package is internal.
+floors need too, such as ``ClusterError`` or ``ApiObject``, is defined on the lower floor. The rest is internal.
 """
 
 from typing import Final

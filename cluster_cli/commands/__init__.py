@@ -1,4 +1,6 @@
-"""The commands: typed functions that every front end calls. :mod:`.declaration` explains how to add one.
+"""The commands: typed functions that every front end calls.
+
+:mod:`clussvc.plugin.commands.declaration` explains how to add one.
 
 A module is imported when it is first used, because imports take most of a command's run time.
 """
@@ -153,6 +155,8 @@ if TYPE_CHECKING:
 else:
     _PATHS = (
         *(subject.module for subject in SUBJECTS.values()),
+        "common",
+        "properties",
         "administration.backups",
         "administration.importing",
         "services.group_creation",
@@ -161,7 +165,7 @@ else:
 
     def __getattr__(name: str) -> object:
         """Import a module by its last name, so that the cluster.exe grammar can refer to ``commands.group``."""
-        if name.startswith("__"):
-            raise AttributeError(name)
-        path = next((path for path in _PATHS if path.endswith(f".{name}")), name)
+        path = next((path for path in _PATHS if path.rpartition(".")[2] == name), None)
+        if path is None:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return importlib.import_module(f"{__name__}.{path}")

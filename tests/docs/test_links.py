@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import importlib.util
 import re
 from pathlib import Path
 
 import pytest
 
 from tests.docs.pages import DOCS, PAGES, ROOT, code_spans, links, page_id, prose
+from tests.test_layers import MODULES
 
 SOURCE_DIRECTORIES = ("clussvc", "cluster_cli", "resource_scripts", "tests", "script", "benchmarks", "packaging")
 SOURCE_SUFFIXES = ("", ".py", ".c", ".h", ".service", ".yml")
@@ -57,3 +59,14 @@ def test_pages_that_the_source_names_exist() -> None:
                     found += name.endswith(".md")
                     assert (ROOT / name).exists(), f"{page_id(path)} names {name}"
     assert found > 30
+
+
+def test_modules_that_docstrings_name_exist() -> None:
+    missing = []
+    for module, path in MODULES.items():
+        package = module if path.name == "__init__.py" else module.rpartition(".")[0]
+        for name in re.findall(r":mod:`~?((?:clussvc|cluster_cli|\.)[\w.]*)`", path.read_text()):
+            if importlib.util.resolve_name(name, package) not in MODULES:
+                missing.append(f"{module} names {name}")
+
+    assert not missing, "\n".join(missing)

@@ -8,10 +8,10 @@ from functools import partial
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
+from clussvc.diagnostics.rules.patching import patch_advice, paused_advice
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.diagnostics.status.patching import patch_advice, paused_advice
 from clussvc.groups.autonomy.observation import describe_running
 from clussvc.model.config import Config
 from clussvc.model.objects.networks import Network

@@ -12,10 +12,10 @@ from typing import Final
 
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
+from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.start_advice import start_advice
 from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
-from clussvc.diagnostics.status.patching import patch_advice
 from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication, running_reports
 from clussvc.model.config import Config

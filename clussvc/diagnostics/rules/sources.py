@@ -22,9 +22,9 @@ from clussvc.diagnostics.rules import (
     replication,
     type_problems,
 )
+from clussvc.diagnostics.rules import patching as patching
+from clussvc.diagnostics.rules.restore_tests import unproven_backups
 from clussvc.diagnostics.snapshot import Rule, Snapshot
-from clussvc.diagnostics.status import patching as patching
-from clussvc.diagnostics.status.restore_tests import unproven_backups
 from clussvc.model.problems import Problem
 
 RULES: Final[tuple[Rule, ...]] = (

@@ -13,11 +13,11 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.group_problems import is_serving
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_rows
 from clussvc.diagnostics.rules.operation_problems import problems_of_other_groups
+from clussvc.diagnostics.rules.patching import next_window, open_window
+from clussvc.diagnostics.rules.restore_tests import restore_test_status
 from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows, constraint_report
 from clussvc.diagnostics.status.node_cells import node_cells
-from clussvc.diagnostics.status.patching import next_window, open_window
-from clussvc.diagnostics.status.restore_tests import restore_test_status
 from clussvc.diagnostics.status.suspended import SUSPENDED, suspension_of
 from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary

@@ -1,1 +1,1 @@
-"""Detection and redaction of secrets, and certificate expiry."""
+"""Secrets and their redaction, API tokens, access lists, risks, and certificate expiry."""

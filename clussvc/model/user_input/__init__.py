@@ -1,1 +1,1 @@
-"""Checks and normalisation of what users type: settings, names and Unicode text."""
+"""What users type and supply: settings, units, names, Unicode text, command lines and configuration files."""

@@ -71,7 +71,7 @@ class TemplateValue:
     required_with: str = ""
     """Another value, as NAME or NAME=TEXT. This one must be given if and only if that one is, with that text."""
     former_default: str = ""
-    """The directory that was the default earlier; see :mod:`clussvc.plugin.commands.templates.former`."""
+    """The directory that was the default earlier. It is kept for a group that is created again on its data."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,7 +15,7 @@ from clussvc.admin.impact import consequences
 from clussvc.admin.typed_queries import NoAnswer, NodeTopic
 from clussvc.api.engine.typed_state import to_json
 from clussvc.api.requests import encoded
-from clussvc.diagnostics.status.patching import next_window, patch_report, window_obstacle, window_row
+from clussvc.diagnostics.rules.patching import next_window, patch_report, window_obstacle, window_row
 from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.groups.impact.task_runs import running_tasks, stop_caution
 from clussvc.groups.patching import abandoned, batches, continuation, failures, moves, versions

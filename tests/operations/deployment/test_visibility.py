@@ -308,6 +308,7 @@ def test_the_role_read_only_still_sees_the_exit_status(planted):
 
 
 @pytest.mark.parametrize("who", [Role.READ_ONLY, TOKEN])
+@pytest.mark.suite("unit")
 def test_every_caller_gets_the_same_health(planted, who):
     def health(who, group):
         (row,) = planted.answer(who, api.group.status(group))["ok"]
