@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.api.support.owners import Owner
-from clussvc.plugin.commands import secret_values
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.output.screen import Screen
@@ -15,9 +15,14 @@ from cluster_cli import commands
 from cluster_cli.cluster_exe.spec import Invocation, Option
 from cluster_cli.output import render
 
+if TYPE_CHECKING:
+    from clussvc.plugin.commands.secret_values import Values
 
-def values_of(line: Invocation) -> secret_values.Values:
+
+def values_of(line: Invocation) -> Values:
     """Return the assignments of /prop and /priv, and the names of /secret."""
+    from clussvc.plugin.commands import secret_values
+
     common, private = (
         option.assignments if (option := line.find(name)) else () for name in ("properties", "privproperties")
     )
@@ -62,6 +67,8 @@ def _selection(session: Session, line: Invocation) -> set[str] | None:
 
 def with_files_read(line: Invocation) -> Invocation:
     """Return the line as if the values of /secretfile had been typed, and marked with /secret."""
+    from clussvc.plugin.commands import secret_values
+
     sources = split_list(line.argument("secretfile") or "")
     if line.has("quorumresource") and sources:
         name = sources[0].partition("=")[0].casefold()

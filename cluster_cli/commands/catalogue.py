@@ -16,11 +16,13 @@ from cluster_cli.commands import SUBJECTS, find_subject
 
 def run_command(command: Command, session: Session, values: Mapping[str, Any]) -> Screen:
     """Run a command with the converted values of the parameters that were given."""
+    from clussvc.plugin.commands.current import current_session
+
     used = (parameter for parameter in command.parameters if parameter.name != IGNORED)
     arguments = {parameter.name: values.get(parameter.name, parameter.absent) for parameter in used}
 
     def run() -> Screen:
-        with session.running():
+        with current_session(session):
             return command.function(session, **arguments)
 
     if command.path[0] in SUBJECTS:

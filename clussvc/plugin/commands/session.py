@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextvars import ContextVar
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from clussvc.admin.packages.discovery import Packages
 from clussvc.api.engine.cluster import Cluster, Failed, Outcome
 from clussvc.api.engine.cluster import WaitState as WaitState
 from clussvc.api.requests import Change, Query, R, declaration_of
@@ -23,6 +20,9 @@ from clussvc.model.security.risks import ALL, Risk, RiskKind, risks_in, risks_re
 from clussvc.model.user_input import units
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands.output import impact
+
+if TYPE_CHECKING:
+    from clussvc.admin.packages.discovery import Packages
 
 STATUS_PENDING = Win32.IO_PENDING
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""
@@ -138,15 +138,6 @@ class Session:
     def level(self) -> int:
         """The cluster's functional level."""
         return self.call(api.cluster.version())["level"]
-
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        """Make this the session of the functions that take none, such as ``find_template``."""
-        token = RUNNING.set(self)
-        try:
-            yield
-        finally:
-            RUNNING.reset(token)
 
     def limit_s(self, default_s: float | None = None) -> float | None:
         """Return how long the command waits; None is without limit."""
@@ -326,10 +317,6 @@ class Session:
     def wait(self, poll: Callable[[], WaitState], limit_s: float | None) -> WaitState:
         """Poll until done, permanently failed, or timed out (PENDING). A limit of None waits indefinitely."""
         return self.cluster.wait(lambda: Outcome(poll()), limit_s).state
-
-
-RUNNING: Final[ContextVar[Session | None]] = ContextVar("session", default=None)
-"""The session of the command that this thread runs."""
 
 
 class _SessionConnection:

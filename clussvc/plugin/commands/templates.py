@@ -32,9 +32,10 @@ from clussvc.model.user_input.programs import VARIABLE_LISTS
 from clussvc.model.user_input.text import NotUtf8, read_text
 from clussvc.model.win32 import Win32
 from clussvc.plugin import API_VERSION
+from clussvc.plugin.commands.current import SESSION
 from clussvc.plugin.commands.lists import split_list
 from clussvc.plugin.commands.secret_values import from_environment_file
-from clussvc.plugin.commands.session import RUNNING, CommandFailed
+from clussvc.plugin.commands.session import CommandFailed
 
 _RELEASE: Final = Path(__file__).parents[3]
 SCRIPTS: Final = (
@@ -325,7 +326,7 @@ class Templates:
 
 def find_template(name: str) -> Template:
     """Return the template with that name. Raises CommandFailed. Only a command finds those that come with clussvc."""
-    session = RUNNING.get()
+    session = SESSION.get()
     return Templates(session.packages if session else Packages((), api_version=API_VERSION)).find(name)
 
 

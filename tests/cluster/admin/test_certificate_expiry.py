@@ -37,6 +37,6 @@ def test_remote_access_to_keys_needs_a_valid_certificate_and_quorum(cluster, tmp
     eventually(lambda: "audit.backup" in node.log.read_text(), "the service log records the backup")
     node.heal()
     eventually(
-        lambda: "UTC: A backup with all keys" in cluster.command("events", "/limit:30"),
+        lambda: "UTC: An unencrypted backup with all keys" in cluster.command("events", "/limit:30"),
         "the event history records the backup",
     )

@@ -85,7 +85,7 @@ def test_password_sign_in_and_session_expiry(cluster, etc):
     for reported in (
         "with a password (alice)",
         "a password for erin was refused",
-        "A backup with all keys",
+        "An unencrypted backup with all keys",
         "was ended",
     ):
         assert reported in history
