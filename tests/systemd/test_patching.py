@@ -26,6 +26,12 @@ cluster res Web /create /group:WEB '/type:Generic Application' /priv 'CommandLin
 cluster group start WEB --wait
 """
 HOOK = "echo $CLUSSVC_NODE $CLUSSVC_PATCH_STEP $CLUSSVC_PATCH_REBOOTED $(pgrep -cf ^/bin/sleep.100000) >>{}"
+LOSE_SESSION = """\
+cluster patch >session 2>&1 &
+until grep -qs 'cluster patch wait' session; do kill -0 $!; sleep 0.2; done
+kill $!
+"""
+"""Kills the command once it has announced its run, and fails if it ends earlier."""
 HOLD_LOCK = "import fcntl, time; lock = open('/var/lib/dpkg/lock-frontend', 'w'); fcntl.lockf(lock, 2); time.sleep(999)"
 
 
@@ -98,10 +104,9 @@ def test_all_nodes_are_updated_and_rebooted(site):
     hook = HOOK.format(hooks)
     site.hosts["node1"].sh(f"cluster patch set --before '{hook}' --after '{hook}'")
 
-    session = site.hosts["node1"].run("timeout", "5", "cluster", "patch")
+    site.hosts["node1"].sh(LOSE_SESSION)
     report = site.finished_report()
 
-    assert "cluster patch wait" in session.stdout + session.stderr
     assert report["status"] == "succeeded", report
     order = [row["node"] for row in report["nodes"]]
     assert [(row["packages"], row["rebooted"]) for row in report["nodes"]] == [(["demo 1 -> 2"], True)] * 3
