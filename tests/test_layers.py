@@ -53,7 +53,7 @@ PURE_STANDARD_LIBRARY = {
     "__future__", "abc", "ast", "bisect", "collections", "collections.abc", "dataclasses", "datetime", "enum",
     "functools", "hashlib", "heapq", "hmac", "ipaddress", "itertools", "math", "operator", "re", "shlex", "string",
     "struct", "typing", "types", "unicodedata", "zlib", "zoneinfo", "contextlib", "json", "urllib.parse",
-    "importlib", "pkgutil", "graphlib", "posixpath", "base64",
+    "importlib", "pkgutil", "graphlib", "posixpath", "base64", "copy",
 }  # fmt: skip
 """The only modules outside the project that a pure package may import."""
 

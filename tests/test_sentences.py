@@ -15,7 +15,12 @@ from tests.sentence_searches import Sources
 pytestmark = syntax_trees.shares_trees
 
 ROOT = Path(__file__).resolve().parent.parent
-READERS = ("clussvc/model/sentences/", "clussvc/groups/reporting/conditional.py", "clussvc/model/resources/failures.py")
+READERS = (
+    "clussvc/migrations/",
+    "clussvc/model/sentences/",
+    "clussvc/groups/reporting/conditional.py",
+    "clussvc/model/resources/failures.py",
+)
 """The modules that may read sentences. The second defines the format of a stored failure."""
 IMPORTERS = "cluster_cli/importers/"
 """They read the configuration of other products, and quote it in their messages."""
@@ -112,7 +117,7 @@ def test_only_the_readers_parse_sentences_and_their_phrases_are_still_written():
         listed = {search for search in searches if place in search.path and search.phrase in phrases}
         unlisted -= listed
         unused += phrases - {search.phrase for search in listed}
-    read = {search.phrase for search in sources.searches() if search.path.startswith(READERS)}
+    read = {search.phrase for search in sources.searches() if search.path.startswith(READERS[1:])}
 
     assert sorted(unlisted) == []
     assert unused == []

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
+from typing import Protocol, TypeVar
 
 from clussvc.consensus import lineage
 from clussvc.core.events import Committed, ConfigInstalled
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.levels import LEVEL_MIN
+from clussvc.model.levels import FACTS_LEVEL, LEVEL_MIN
 from clussvc.quorum.disk.encryption import ENCRYPTION_LEVEL
 from clussvc.state.apply.entry import Applied, apply, cluster_exists
 from clussvc.state.apply.replicas.outdated_history import await_positions
@@ -22,6 +23,20 @@ from clussvc.state.updates import CreateCluster, Proposal
 from clussvc.system import codec
 
 _INDEX = struct.Struct("<Q")
+
+T = TypeVar("T")
+
+
+class Translation(Protocol):
+    """Gives the texts of level 4 their facts. :mod:`clussvc.migrations` has the implementation."""
+
+    def __call__(self, value: T, previous: object = None, /) -> T:
+        """Return the value as level 4 has it. The parts that it shares with ``previous`` are translated already."""
+
+
+def untranslated(value: T, _previous: object = None, /) -> T:
+    """The translation for a reader that uses no texts."""
+    return value
 
 
 class EarlierFormat(Exception):
@@ -38,6 +53,7 @@ class ReplicatedState:
         notify: Callable[[Committed | ConfigInstalled], None],
         config: Config | None = None,
         *,
+        translate: Translation = untranslated,
         generation: int = 0,
         node_and_boot: tuple[int, int] = (0, 0),
     ) -> None:
@@ -48,7 +64,8 @@ class ReplicatedState:
         """
         self._node_and_boot = node_and_boot
         self._notify = notify
-        self._config = config
+        self._translate = translate
+        self._config = config and self._translated(config)
         self._generation = generation
         self.malformed = 0
         """The number of entries that could not be decoded. Every node skips them in the same way."""
@@ -111,14 +128,17 @@ class ReplicatedState:
             return _INDEX.pack(index)
         if self._config is None and isinstance(proposal.update, CreateCluster):
             self._require_level(proposal.update.level)
+        before = self._config
+        if not codec.has_facts(command):
+            proposal = self._translate(proposal)
         applied = self._applied(proposal)
-        self._config = applied.config if cluster_exists(applied.config) else None
-        if cluster_exists(applied.config):
+        self._config = self._translated(applied.config, before) if cluster_exists(applied.config) else None
+        if self._config is not None:
             self._notify(
                 Committed(
                     index=index,
                     proposal=proposal,
-                    config=applied.config,
+                    config=self._config,
                     refusal=applied.refusal,
                     records=applied.records,
                 )
@@ -134,13 +154,16 @@ class ReplicatedState:
 
     def restore(self, index: int, image: bytes) -> None:
         """Replace the configuration with an encoded one."""
-        self._config = codec.decode_config(image) if image else None
+        self._config = self._translated(codec.decode_config(image)) if image else None
         if self._config is not None:
             self._require_level(self._config.level)
             self._notify(ConfigInstalled(index=index, config=self._config))
 
     def _applied(self, proposal: Proposal) -> Applied:
         return apply(self._config, proposal)
+
+    def _translated(self, config: Config, before: Config | None = None) -> Config:
+        return self._translate(config, before) if config.level < FACTS_LEVEL else config
 
     def _require_level(self, level: int) -> None:
         if level < self.oldest_level:

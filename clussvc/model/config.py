@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue
@@ -69,7 +70,7 @@ class Config:
     """
     witness_timing_changes: int = 0
     """The changes of the timing since the witness was opened. Each raised ``voters_version`` and left it open."""
-    lease_because: str = ""
+    lease_because: Text = ""
     """Why the timing profile ``auto`` selected the current lease."""
     minimum_lease_ms: int = 0
     maximum_lease_ms: int = 0

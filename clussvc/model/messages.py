@@ -16,8 +16,6 @@ commands and options that it suggests, so that each front end shows them in its 
 
 A template is a literal in the syntax of ``str.format``. Users' text goes into fields, and is never searched or
 rewritten. A field may be another message. An f-string or ``+`` makes plain text of a message, so nest it instead.
-
-An id is optional. It names a message whatever its wording.
 """
 
 from __future__ import annotations
@@ -60,14 +58,13 @@ class Message(str):
     """A sentence in the Linux style, with its fields. Without fields, the template is taken literally."""
 
     template: str
-    id: str
     fields: Mapping[str, object]
     parts: tuple[Part, ...]
     """The text, and the suggestions within it."""
 
-    def __new__(cls, template: str, message_id: str = "", /, **fields: object) -> Message:
+    def __new__(cls, template: str, /, **fields: object) -> Message:
         message = cls.of_parts(fill(template, fields, parts_of), fields)
-        message.template, message.id = template, message_id
+        message.template = template
         return message
 
     @classmethod
@@ -75,7 +72,9 @@ class Message(str):
         """Return a message that has been filled in already, for example by another process."""
         parts = tuple(parts)
         message = str.__new__(cls, "".join(map(str, parts)))
-        message.template, message.id, message.fields, message.parts = "", "", fields, parts
+        message.template = ""
+        message.fields = fields
+        message.parts = parts
         return message
 
     def __reduce__(self) -> tuple[Any, ...]:

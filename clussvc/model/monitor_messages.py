@@ -16,6 +16,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.resources.replicas import MirrorView, Primary, ReplicaStatus, WalHistory, WalPosition
@@ -120,7 +121,7 @@ class ResourceSpec:
     """The number of instances of its parallel group; 0 if its group runs on one node."""
     peer_addresses: tuple[tuple[str, str], ...] = ()
     """For addresses and PostgreSQL primaries: the other nodes' addresses, each preceded by the name of its node."""
-    excluded_nodes: tuple[tuple[str, str], ...] = ()
+    excluded_nodes: tuple[tuple[str, Text], ...] = ()
     """For a primary: the nodes that must stay out of the synchronous set, each with the reason."""
     group_serves: bool = False
     """For an address with a probe port and for a BGP route: the whole group serves clients on this node."""
@@ -232,7 +233,7 @@ class TerminateEverything:
     """
 
     ticket: int
-    why: str
+    why: Text
     piecemeal: bool = False
     """Reply as soon as only the cleanup after a crashed monitor remains. CrashCleanupFinished follows later."""
     keep: tuple[ResourceId, ...] = ()
@@ -266,7 +267,7 @@ class SyncSetAnswered:
 
     resource: ResourceId
     ticket: int
-    refusal: str = ""
+    refusal: Text = ""
     nodes: tuple[str, ...] = ()
     """The names of the nodes in the synchronous set."""
     term: int = 0
@@ -315,7 +316,7 @@ class ResourceReported:
     resource: ResourceId
     epoch: int
     state: ResourceState
-    detail: str = ""
+    detail: Text = ""
     terminated: bool = False
     exited: bool = False
     """It failed because an essential process exited by itself, and not by a signal."""
@@ -337,7 +338,7 @@ class MonitorCommandRefused:
 
     resource: ResourceId
     epoch: int
-    why: str
+    why: Text
     ending: bool = False
 
 
@@ -352,7 +353,7 @@ class EverythingTerminated:
     """The resources whose cleanup after a monitor crash is still running. Only set if ``piecemeal`` was requested."""
     suspended: tuple[ResourceId, ...] = ()
     """The resources in ``keep`` that are suspended."""
-    not_suspended: Mapping[ResourceId, str] = field(default_factory=dict)
+    not_suspended: Mapping[ResourceId, Text] = field(default_factory=dict)
     """Why resources in ``keep`` could not be suspended. Those terminated only with their group are left out."""
     suspended_at_ms: int = 0
     """When the oldest of these suspensions began (CLOCK_BOOTTIME); 0 if there is none."""
@@ -366,7 +367,7 @@ class CrashCleanupFinished:
     """
 
     resource: ResourceId
-    trouble: str = ""
+    trouble: Text = ""
 
 
 @tagged("DeadmanFired")
@@ -433,7 +434,7 @@ class ResourceLogged:
 
     resource: ResourceId
     level: LogLevel
-    text: str
+    text: Text
 
 
 NOTICE_LENGTH_MAX = 600
@@ -455,7 +456,7 @@ class WarningChanged:
 
     resource: ResourceId
     key: str
-    text: str
+    text: Text
 
 
 @tagged("EventReported")
@@ -464,7 +465,7 @@ class EventReported:
     """Text from a resource for the event history."""
 
     resource: ResourceId
-    text: str
+    text: Text
     error: bool = False
 
 
@@ -477,7 +478,7 @@ class ReloadFailed:
     """
 
     resource: ResourceId
-    text: str
+    text: Text
     rejected: Mapping[str, PropertyValue | None]
     last_good: Mapping[str, PropertyValue | None]
 
@@ -493,7 +494,7 @@ class MonitorDied:
     ``culprit`` is the resource whose entry point was running, if known.
     """
 
-    why: str
+    why: Text
     culprit: ResourceId | None = None
     held: bool = False
     """The culprit is certain, because its entry point held the interpreter lock and nothing else could run."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Severity
 from clussvc.model.tags import tagged
@@ -55,14 +56,14 @@ class Record:
     """
 
     name: str
-    message: str
+    message: Text
     kind: str
     object: str
     """The name of the object at that time."""
     event_id: int = 0
     severity: Severity = Severity.INFORMATION
     node: str = ""
-    because: str = ""
+    because: Text = ""
     author: Author = NOBODY
     changes: tuple[ValueChange, ...] = ()
     """All values that the update changed. Set only in its first record."""

@@ -43,9 +43,9 @@ class Report:
     force_code: str | None = None
 
     @classmethod
-    def of(cls, code: str, status: int, template: str, message_id: str = "", /, **fields: object) -> Report:
+    def of(cls, code: str, status: int, template: str, /, **fields: object) -> Report:
         """Return a refusal whose message is the template with these fields."""
-        return cls(code=code, status=status, message=Message(template, message_id, **fields))
+        return cls(code=code, status=status, message=Message(template, **fields))
 
     @property
     def fields(self) -> dict[str, Any]:
@@ -91,7 +91,6 @@ def group_not_found(name: str) -> Report:
         "group-not-found",
         Win32.GROUP_NOT_FOUND,
         "There is no group {name!r}; '{command}' lists them.",
-        "group-not-found",
         name=name,
         command=Suggestion("group list"),
     )
@@ -103,7 +102,6 @@ def resource_not_found(name: str) -> Report:
         "resource-not-found",
         Win32.RESOURCE_NOT_FOUND,
         "There is no resource {name!r}; '{command}' lists them.",
-        "resource-not-found",
         name=name,
         command=Suggestion("resource list"),
     )
@@ -152,7 +150,6 @@ def type_is_built_in(name: str) -> Report:
         "type-fixed",
         Win32.INVALID_STATE,
         "The resource type {name!r} is built in and cannot be deleted.",
-        "type-is-built-in",
         name=name,
     )
 
@@ -164,7 +161,6 @@ def type_missing(group: str, node: str, resource: str, type_name: str) -> Report
         Win32.NODE_CANT_HOST_RESOURCE,
         "Group {group!r} cannot run on {node}: the type {type_name} of resource {resource!r} is not installed there."
         " Install the package that provides it.",
-        "type-missing",
         group=group,
         node=node,
         type_name=type_name,
@@ -183,11 +179,7 @@ def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bo
     """An address, disk, name or port is already in use. ``shared`` means that one of the two resources uses the item on
     several nodes at once.
     """
-    reason = (
-        Message(" One of them uses the {kind} on several nodes at once.", "claimed-on-several-nodes", kind=kind)
-        if shared
-        else ""
-    )
+    reason = Message(" One of them uses the {kind} on several nodes at once.", kind=kind) if shared else ""
     return Report.of(
         f"{kind}-in-use",
         Win32.IPADDR_IN_USE,
@@ -207,7 +199,6 @@ def object_exists(kind: str, name: str) -> Report:
         "object-exists",
         Win32.OBJECT_ALREADY_EXISTS,
         "A {kind} named {name!r} already exists; choose another name.",
-        "object-exists",
         kind=kind,
         name=name,
     )
@@ -219,7 +210,6 @@ def bad_name(kind: str, name: str, reason: str) -> Report:
         "bad-name",
         Win32.INVALID_PARAMETER,
         "{name!r} is not a valid {kind} name: {reason}.",
-        "bad-name",
         name=name,
         kind=kind,
         reason=reason,
@@ -254,7 +244,6 @@ def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
         "unknown-property",
         Win32.INVALID_PARAMETER,
         "There is no common property {name!r} of {owner}. {remedy}",
-        "unknown-property",
         owner=owner,
         name=name,
         known=_listed(names),
@@ -276,9 +265,13 @@ def read_only_property(owner: str, name: str) -> Report:
 
 
 _REMEDIES = {
-    "Name": Message("Rename the object instead.", "rename-object-instead"),
+    "Name": Message(
+        "Rename the object instead.",
+    ),
     "Type": "Create a resource of the other type and delete this one.",
-    "SeparateMonitor": Message("It is chosen when the resource is created.", "chosen-when-resource"),
+    "SeparateMonitor": Message(
+        "It is chosen when the resource is created.",
+    ),
 }
 """The remedy for each read-only property."""
 
@@ -289,7 +282,6 @@ def not_configured(resource: str, problems: str) -> Report:
         "bad-property",
         Win32.INVALID_PARAMETER,
         "Resource {resource!r} cannot be brought online: {problems}. Set it ({command}). Nothing was changed.",
-        "not-configured",
         resource=resource,
         problems=problems,
         command=Suggestion("resource set", resource, "NAME=VALUE"),
@@ -302,7 +294,6 @@ def group_not_empty(name: str, resources: Iterable[str]) -> Report:
         "group-not-empty",
         Win32.INVALID_STATE,
         "Group {name!r} still contains {resources}; delete or move them first.",
-        "group-not-empty",
         name=name,
         resources=_listed(resources),
     )
@@ -314,7 +305,6 @@ def dependency_cycle(path: Iterable[str]) -> Report:
         "dependency-cycle",
         Win32.DEPENDENCY_NOT_ALLOWED,
         "This dependency would create a cycle: {path}. Remove one of these dependencies first.",
-        "dependency-cycle",
         path=Listed(path, " -> "),
     )
 
@@ -326,7 +316,6 @@ def dependency_other_group(resource: str, provider: str, group: str) -> Report:
         Win32.DEPENDENCY_NOT_ALLOWED,
         "{resource!r} cannot depend on {provider!r}, which is in group {group!r}; move one of them ({command}),"
         " because dependencies work only within a group.",
-        "dependency-other-group",
         resource=resource,
         provider=provider,
         group=group,
@@ -351,7 +340,6 @@ def dependency_not_found(resource: str, provider: str) -> Report:
         "dependency-not-found",
         Win32.DEPENDENCY_NOT_FOUND,
         "{resource!r} does not depend on {provider!r}. To list its dependencies: {command}",
-        "dependency-not-found",
         resource=resource,
         provider=provider,
         command=Suggestion("resource show", resource),
@@ -365,7 +353,6 @@ def dependents_exist(resource: str, dependents: Iterable[str]) -> Report:
         Win32.DEPENDENT_RESOURCE_EXISTS,
         "{dependents} would be left depending on {resource!r}; remove the dependency first, or delete what depends on"
         " it.",
-        "dependents-exist",
         dependents=_listed(dependents),
         resource=resource,
     )
@@ -377,7 +364,6 @@ def missing_dependency(resource: str, type_name: str, wanted: str) -> Report:
         "missing-dependency",
         Win32.DEPENDENCY_NOT_FOUND,
         "{resource!r} is a {type_name} and needs a dependency on a resource of type {wanted}. Add it with: {command}",
-        "missing-dependency",
         resource=resource,
         type_name=type_name,
         wanted=wanted,
@@ -392,7 +378,6 @@ def not_possible_owner(group: str, node: str, resource: str, possible: Iterable[
         Win32.NODE_CANT_HOST_RESOURCE,
         "Group {group!r} cannot run on {node}: resource {resource!r} may only run on {possible}. To make that node a"
         " possible owner: {command}",
-        "not-possible-owner",
         group=group,
         node=node,
         resource=resource,
@@ -408,7 +393,6 @@ def node_is_down(node: str, because: str = "") -> Report:
         "node-down",
         Win32.NODE_DOWN,
         "Node {node} is down{reason}; start its cluster service ('{command}') or choose another node.",
-        "node-is-down",
         node=node,
         reason=reason,
         command=Suggestion("node start", node),
@@ -431,7 +415,6 @@ def node_is_paused(node: str) -> Report:
         "node-paused",
         Win32.NODE_PAUSED,
         "Node {node} is paused and accepts no groups; '{command}' ends the pause.",
-        "node-is-paused",
         node=node,
         command=Suggestion("node resume", node),
     )
@@ -448,7 +431,6 @@ def node_in_quarantine(node: str) -> Report:
         "node-quarantined",
         Win32.NODE_DOWN,
         "Node {node} is quarantined because it failed too often; '{command}' ends it.",
-        "node-in-quarantine",
         node=node,
         command=Suggestion("node clear-quarantine", node),
     )
@@ -465,7 +447,6 @@ def fence_device_not_found(name: str) -> Report:
         "fence-device-not-found",
         Win32.RESOURCE_NOT_FOUND,
         "There is no fence device {name!r}; '{command}' lists them.",
-        "fence-device-not-found",
         name=name,
         command=Suggestion("fence list"),
     )
@@ -477,7 +458,6 @@ def network_not_found(name: str) -> Report:
         "network-not-found",
         Win32.NETWORK_NOT_FOUND,
         "There is no network {name!r}; '{command}' lists them.",
-        "network-not-found",
         name=name,
         command=Suggestion("network list"),
     )
@@ -502,7 +482,6 @@ def node_is_up(node: str, wanted: str) -> Report:
         "node-up",
         Win32.NODE_UP,
         "Node {node} is up, so {wanted}; stop it first ('{command}').",
-        "node-is-up",
         node=node,
         wanted=wanted,
         command=Suggestion("node stop", node),
@@ -516,7 +495,6 @@ def last_node(node: str) -> Report:
         Win32.CANT_EVICT_ACTIVE_NODE,
         "Node {node} is the last voting node and cannot be removed. To destroy the cluster, stop the service on that"
         " node and run '{command}'.",
-        "last-node",
         node=node,
         command=Suggestion("node force-cleanup", node),
     )
@@ -529,7 +507,6 @@ def vote_needed(node: str, down: Iterable[str]) -> Report:
         Win32.CANT_EVICT_ACTIVE_NODE,
         "Node {node} cannot be evicted now: without its vote, the nodes that are up would not be a majority. Start"
         " {down} first, or bring {node} back.",
-        "vote-needed",
         node=node,
         down=_listed(down),
     )
@@ -599,7 +576,6 @@ def needs_level(wanted: int, present: int) -> Report:
         Win32.REVISION_MISMATCH,
         "This needs functional level {wanted}, but the cluster is at level {present}. Upgrade every node to this"
         " release, then run '{command}'.",
-        "needs-level",
         wanted=wanted,
         present=present,
         command=Suggestion("upgrade finish"),
@@ -619,7 +595,6 @@ def group_is_moving(group: str, to: str) -> Report:
         "group-moving",
         Win32.GROUP_MOVING,
         "Group {group!r} is already moving{to}; wait until that move has finished.",
-        "group-is-moving",
         group=group,
         to=to,
     )
@@ -652,7 +627,6 @@ def token_refused(reason: str) -> Report:
         "token-refused",
         Win32.ACCESS_DENIED,
         "The join token was refused: {reason}. Create a new one with '{command}' on a member.",
-        "token-refused",
         reason=reason,
         command=Suggestion("node add", "NAME"),
     )
@@ -665,7 +639,6 @@ def joins_refused(cluster: str) -> Report:
         Win32.INVALID_NODE,
         "Cluster {cluster} has a local quorum, so no other node can join it. Change the quorum first: {majority}, or"
         " {disk} for a shared disk.",
-        "joins-refused",
         cluster=cluster,
         majority=Suggestion("quorum set majority"),
         disk=Suggestion("quorum set disk", "DEVICE"),
@@ -708,15 +681,14 @@ def credential_limit_reached(what: str, limit: int) -> Report:
         "limit-reached",
         Win32.INVALID_PARAMETER,
         "This cluster already has {limit} {what}, the maximum. Revoke one that is no longer needed.",
-        "credential-limit",
         limit=limit,
         what=what,
     )
 
 
-def bad_argument(template: str, message_id: str = "", /, **fields: object) -> Report:
+def bad_argument(template: str, /, **fields: object) -> Report:
     """An argument of a command is invalid. The arguments are those of a :class:`Message`, or a finished message."""
-    message = Message(template, message_id, **fields) if fields or message_id else template
+    message = Message(template, **fields) if fields else template
     return Report(code="bad-argument", status=Win32.INVALID_PARAMETER, message=message)
 
 

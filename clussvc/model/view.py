@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.problems import Problem
 from clussvc.model.states import HealthFault, NodePhase, ResourceState
@@ -24,7 +25,7 @@ class PeerView:
     """The time since its last heartbeat arrived; None if none has arrived since this service started."""
     lease_ms: int
     """The remaining time of the lease that it granted to this node; 0 if there is none."""
-    problem: str = ""
+    problem: Text = ""
     """A sentence on why the peer cannot act or is unreachable, as far as this node can tell."""
     released: bool = False
     """Whether its heartbeats say that it has stopped its groups, although the log may not say so yet."""
@@ -54,7 +55,7 @@ class LinkFault:
     receiver: NodeId
     channel: Channel
     duration_ms: int
-    detail: str = ""
+    detail: Text = ""
     """The last error of a connection from this node."""
 
     @property
@@ -82,7 +83,7 @@ class LocalResourceView:
     """The restart count and last failure of a resource, which only its owner knows."""
 
     restarts_in_period: int
-    last_failure: str = ""
+    last_failure: Text = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,8 +91,8 @@ class HeldResourceView:
     """The state of a resource that runs on this node with or without quorum."""
 
     state: ResourceState
-    detail: str = ""
-    warnings: Mapping[str, str] = field(default_factory=dict)
+    detail: Text = ""
+    warnings: Mapping[str, Text] = field(default_factory=dict)
     """The changes to its recorded warnings. An empty text clears one."""
     online_ms: int = field(default=0, compare=False)
     """For how long it has been online, if it is."""
@@ -101,7 +102,7 @@ class HeldResourceView:
 class SuspensionView:
     """A group that this node holds suspended. Other nodes cannot know about it."""
 
-    cause: str
+    cause: Text
     duration_ms: int
     resources: tuple[ResourceId, ...]
 
@@ -165,14 +166,14 @@ class LiveView:
     """How many of those delays lasted at least half a lease."""
     outage_ms: int | None = None
     """For how long the node has been unable to run groups; None if it is a member, or the start is unknown."""
-    outage_because: str = ""
+    outage_because: Text = ""
     unreported: Mapping[ResourceId, ResourceState] = field(default_factory=dict)
     """The states of local resources that are online only here or only in the log. Filled in only while the node
     cannot commit them.
     """
     network_fault: str = ""
     """Why none of this node's addresses can carry heartbeats, as far as its kernel shows that."""
-    unfence_failure: str = ""
+    unfence_failure: Text = ""
     """Why this node could not unfence itself."""
     tie: str = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""

@@ -19,7 +19,9 @@ from typing import Any, Final, NoReturn
 
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.texts import facts_of
 from clussvc.model.ports.clock import Clock
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
@@ -44,7 +46,7 @@ PROTOCOL_VERSION: Final = "1"
 memory, and the facts given to NLB hosts.
 
 A release can take over the monitors of another only if both have the same version. Raise it when any of these changes
-in layout or meaning; tests/unit/formats detects changes of layout.
+in layout or meaning, except by a new field that has a default; tests/unit/formats detects changes of layout.
 """
 
 
@@ -60,6 +62,8 @@ class Handover:
     """The restart state of the node core."""
     ties: Mapping[str, MonitorDescriptors]
     monitors_release: str
+    facts: dict[str, Any] | None = None
+    """The facts of the texts in ``estate``. Release 0.5.0 has none."""
 
 
 class HotRestart:
@@ -148,7 +152,9 @@ def hand_over(handover: Handover) -> NoReturn:
     """Replace this process with the installed program. For the replicated log this is the same as a crash. Raises
     OSError or ClusterError.
     """
-    handover = replace(handover, estate=on_other_clock(handover.estate, boottime_lead_ms()))
+    handover = replace(
+        handover, estate=on_other_clock(handover.estate, boottime_lead_ms()), facts=facts_of(handover.estate)
+    )
     memory = memfd_create("clussvc-handover", inheritable=True)
     with open(memory, "wb", closefd=False) as stream:
         stream.write(codec.encode_value(handover, max_bytes=BYTES_MAX))
@@ -176,7 +182,9 @@ def take_over() -> Handover | None:
         children = set(map(int, Path("/proc/thread-self/children").read_text().split()))
         for pid in children - {each.pid for each in handover.ties.values()}:
             threading.Thread(target=os.waitpid, args=(pid, 0), name="reaper", daemon=True).start()
-    return replace(handover, estate=on_other_clock(handover.estate, -boottime_lead_ms()))
+    estate = on_other_clock(handover.estate, -boottime_lead_ms())
+    estate = as_of_level_4(estate) if handover.facts is None else codec.attach_facts(estate, handover.facts)
+    return replace(handover, estate=estate)
 
 
 def _set_inheritable(handover: Handover, *, may: bool) -> None:

@@ -25,6 +25,7 @@ from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.actions import SetPeers, SwitchLog
 from clussvc.core.events import Event, FromLog, LeadershipChanged, SlowDisksChanged
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -235,7 +236,10 @@ class LogStorage:
             slow_sync_ms=context.slow_sync_ms,
             on_slow_disks=slow_disks_changed,
             state_machine=ReplicatedState(
-                context.notify, generation=generation, node_and_boot=(NodeId(file.node_id), self._boot)
+                context.notify,
+                translate=as_of_level_4,
+                generation=generation,
+                node_and_boot=(NodeId(file.node_id), self._boot),
             ),
             settings=settings,
             send=lambda node, frame: context.send(generation, FrameKind.RAFT, node, frame),
@@ -257,7 +261,7 @@ class LogStorage:
             timing=disk_timing(base_timing(timing.profile), quorum.hold_ms),
             open_device=opener(file, quorum),
             cipher=context.cipher,
-            state_machine=ReplicatedState(context.notify, config, generation=generation),
+            state_machine=ReplicatedState(context.notify, config, translate=as_of_level_4, generation=generation),
             index=index,
             send=lambda node, frame: context.send(generation, FrameKind.DISK_LOG, node, frame),
             notify=lambda event: context.notify(FromLog(generation=generation, event=event)),

@@ -37,6 +37,7 @@ from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.outages.retention import Retained
 from clussvc.model.ports.storage import ConfigStore
 from clussvc.model.records import (
@@ -582,7 +583,7 @@ class Runtime:
             # Refuse an update that cannot be encoded. Otherwise the core would keep retrying a proposal that the log
             # can never accept.
             proposal = Proposal(request=request, proposer=self._node, at_ms=0, update=update, author=author)
-            codec.encode_proposal(proposal)
+            codec.encode_proposal(proposal, LEVEL_MAX)
         except ClusterError as error:
             return Report.of(
                 error.code, Win32.INVALID_PARAMETER, "The change cannot be made: {message}.", message=error.message

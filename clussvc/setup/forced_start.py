@@ -28,7 +28,7 @@ import structlog
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
-from clussvc.consensus.state_machine import ReplicatedState
+from clussvc.consensus.state_machine import ReplicatedState, Translation, untranslated
 from clussvc.consensus.transport.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.consensus.transport.wire import FrameKind
 from clussvc.core.events import Committed, ConfigInstalled
@@ -86,13 +86,13 @@ class ForceQuorumMessage:
 # --- Stored state -----------------------------------------------------------------------------------------------------
 
 
-def read_stored(file: NodeConfig, bootstrap: Bootstrap) -> StoredState:
+def read_stored(file: NodeConfig, bootstrap: Bootstrap, translate: Translation = untranslated) -> StoredState:
     """Read this node's newest state.
 
     Raises ClusterError if the log cannot be read, and ``no-configuration`` if the node has no state.
     """
     if bootstrap.quorum.replicated:
-        return _from_log(file, bootstrap)
+        return _from_log(file, bootstrap, translate)
     stored = read_database(file)
     if stored is None or stored[1].quorum.generation < bootstrap.quorum.generation:
         stored = read_initial_snapshot(file, bootstrap.quorum)
@@ -102,11 +102,13 @@ def read_stored(file: NodeConfig, bootstrap: Bootstrap) -> StoredState:
     return StoredState(term=0, entry=index, index=index, config=config)
 
 
-def _from_log(file: NodeConfig, bootstrap: Bootstrap) -> StoredState:
+def _from_log(file: NodeConfig, bootstrap: Bootstrap, translate: Translation = untranslated) -> StoredState:
     generation = bootstrap.quorum.generation
     stored = read_stored_log(file.log_directory(generation), cluster_id=file.cluster_id, node_id=file.node_id)
     newest: list[Committed | ConfigInstalled] = []
-    state = ReplicatedState(lambda event: newest.__setitem__(slice(None), [event]), generation=generation)
+    state = ReplicatedState(
+        lambda event: newest.__setitem__(slice(None), [event]), translate=translate, generation=generation
+    )
     state.restore(stored.applied, stored.image)
     for index, command in enumerate(stored.commands, stored.applied + 1):
         state.apply(index, command)
@@ -196,6 +198,7 @@ def force_quorum(
     names: tuple[str, ...],
     *,
     stored: StoredState | None = None,
+    translate: Translation = untranslated,
     wait: Callable[[float], None] = time.sleep,
     on_wait: Callable[[str], None] = lambda _: None,
 ) -> Bootstrap:
@@ -206,7 +209,7 @@ def force_quorum(
     state that is read from this node's files.
     Raises ClusterError: ``force-refused`` for an invalid list, and the errors of :func:`read_stored`.
     """
-    stored = stored or read_stored(file, bootstrap)
+    stored = stored or read_stored(file, bootstrap, translate)
     config = stored.config
     listed = _listed(file, config, names)
     if config.quorum.kind is not QuorumKind.DISK and config.voters == frozenset(listed):

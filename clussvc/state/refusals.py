@@ -15,7 +15,6 @@ def no_cluster() -> Report:
         "no-cluster",
         Win32.NODE_NOT_MEMBER,
         "There is no cluster yet; create one with '{command}'.",
-        "no-cluster",
         command=Suggestion("create", "NAME"),
     )
 
@@ -26,7 +25,6 @@ def core_group(name: str) -> Report:
         "core-group",
         Win32.CORE_RESOURCE,
         "Group {name!r} is the built-in cluster group and cannot be deleted, only renamed.",
-        "core-group",
         name=name,
     )
 
@@ -37,7 +35,6 @@ def owner_exists(resource: str, node: str) -> Report:
         "object-exists",
         Win32.OBJECT_ALREADY_EXISTS,
         "Node {node} is already a possible owner of {resource!r}.",
-        "owner-exists",
         node=node,
         resource=resource,
     )
@@ -49,7 +46,6 @@ def owner_not_listed(resource: str, node: str) -> Report:
         "owner-not-found",
         Win32.NODE_CANT_HOST_RESOURCE,
         "Node {node} is not a possible owner of {resource!r}. To list them: {command}",
-        "owner-not-listed",
         node=node,
         resource=resource,
         command=Suggestion("resource show", resource),
@@ -62,7 +58,6 @@ def last_possible_owner(resource: str, node: str) -> Report:
         "last-owner",
         Win32.NODE_CANT_HOST_RESOURCE,
         "Node {node} is the last possible owner of {resource!r}; add another possible owner first.",
-        "last-possible-owner",
         node=node,
         resource=resource,
     )
@@ -75,7 +70,6 @@ def different_owners(resource: str, group: str, owner: str, target: str, target_
         Win32.HOST_NODE_NOT_GROUP_OWNER,
         "Resource {resource!r} cannot move from group {group!r} on {owner} to group {target!r} on {target_owner}: both"
         " must be on one node; move one of them first ({command}).",
-        "different-owners" if to else "different-owners-no-node",
         resource=resource,
         group=group,
         owner=owner,
@@ -104,7 +98,6 @@ def still_voter(node: str) -> Report:
         "node-votes",
         Win32.CANT_EVICT_ACTIVE_NODE,
         "Node {node} still has a vote. It can be evicted once its vote has been removed.",
-        "still-voter",
         node=node,
     )
 
@@ -115,7 +108,6 @@ def node_is_stopping(node: str) -> Report:
         "node-stopping",
         Win32.NODE_SHUTTING_DOWN,
         "Node {node} is stopping and accepts no groups. Choose another node, or start it again after it has stopped.",
-        "node-is-stopping",
         node=node,
     )
 
@@ -127,7 +119,6 @@ def property_changed(owner: str, name: str, present: str, expected: str) -> Repo
         Win32.INVALID_STATE,
         "Property {name} of {owner} is {present}, not {expected} as the change expects, because another change came"
         " first. Nothing was changed; read it again and retry.",
-        "property-changed",
         name=name,
         owner=owner,
         present=present,
@@ -162,7 +153,6 @@ def last_internal_network(network: str) -> Report:
         Win32.LAST_INTERNAL_NETWORK,
         "Network {network!r} is the last internal network; without it the nodes could not reach each other. Give"
         " another network the role 1 or 3 first.",
-        "last-internal-network",
         network=network,
     )
 
@@ -184,7 +174,6 @@ def not_internal(network: str) -> Report:
         "network-not-internal",
         Win32.NETWORK_NOT_INTERNAL,
         "Network {network!r} is not internal, so it has no priority. Set its role to 1 or 3 first.",
-        "not-internal",
         network=network,
     )
 
@@ -195,7 +184,6 @@ def instance_read_only(kind: str, name: str, parent: str) -> Report:
         "instance-fixed",
         Win32.HOST_NODE_NOT_GROUP_OWNER,
         "The {kind} {name!r} is an instance of {parent!r} and inherits its properties; change {parent!r} instead.",
-        "group-instance-read-only" if kind == "group" else "resource-instance-read-only",
         kind=kind,
         name=name,
         parent=parent,
@@ -209,7 +197,6 @@ def instance_required(kind: str, name: str, instances: Sequence[str]) -> Report:
         "instance-wanted",
         Win32.HOST_NODE_NOT_GROUP_OWNER,
         "The {kind} {name!r} has instances; choose one by its name or its node: {known}{detail}.",
-        "instance-required",
         kind=kind,
         name=name,
         known=known,
@@ -224,7 +211,6 @@ def instance_on_node(group: str, node: str, other: str) -> Report:
         Win32.NODE_CANT_HOST_RESOURCE,
         "Group {group!r} cannot run on {node}, where {other!r} is running or moving to: a node runs only one instance"
         " of a parallel group. Choose another node.",
-        "instance-on-node",
         group=group,
         node=node,
         other=other,
@@ -237,7 +223,6 @@ def name_reserved_for_instance(kind: str, name: str, parent: str) -> Report:
         "object-exists",
         Win32.OBJECT_ALREADY_EXISTS,
         "The name {name!r} of a {kind} conflicts with the name of an instance of {parent!r}; choose another name.",
-        "name-reserved-for-instance",
         name=name,
         kind=kind,
         parent=parent,
@@ -251,7 +236,6 @@ def too_long_for_instances(kind: str, name: str) -> Report:
         Win32.INVALID_PARAMETER,
         "The name of the {kind} {name!r}... is too long for a parallel group, whose instances add '#' and a number to"
         " it; shorten it by 3 characters.",
-        "too-long-for-instances",
         kind=kind,
         name=name[:32],
     )
@@ -263,7 +247,6 @@ def group_type_in_use(name: str, wanted: str, reason: str) -> Report:
         "group-in-use",
         Win32.HOST_NODE_NOT_GROUP_OWNER,
         "Group {name!r} cannot become {wanted} now: {reason}. Take it offline first ({command}).",
-        "group-type-in-use",
         name=name,
         wanted=wanted,
         reason=reason,
@@ -288,7 +271,6 @@ def core_group_not_parallel(name: str) -> Report:
         "core-group",
         Win32.CORE_RESOURCE,
         "Group {name!r} is the built-in cluster group and cannot be parallel; use another group.",
-        "core-group-not-parallel",
         name=name,
     )
 
@@ -323,7 +305,6 @@ def quorum_in_batch() -> Report:
         "quorum-in-batch",
         Win32.INVALID_PARAMETER,
         "The quorum cannot be changed together with other changes; change it separately.",
-        "quorum-in-batch",
     )
 
 
@@ -334,7 +315,6 @@ def quorum_change_unfinished(nodes: list[str]) -> Report:
         Win32.INVALID_OPERATION_ON_QUORUM,
         "The previous quorum change is not finished: the quorum disk has not yet granted a lease to {nodes}. Try again"
         " in a few seconds. If a node is down, start it, or power it off and confirm that ('{command}').",
-        "quorum-change-unfinished",
         nodes=Listed(nodes),
         command=Suggestion("node confirm-down", "NAME"),
     )
@@ -346,6 +326,5 @@ def quorum_changed() -> Report:
         "stale",
         Win32.INVALID_OPERATION_ON_QUORUM,
         "The quorum or the voters have changed in the meantime; check them with '{command}' and try again.",
-        "quorum-changed",
         command=Suggestion("quorum show"),
     )

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import masked_fact
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Record, ValueChange
 from clussvc.model.security.redaction import Redactor, texts_of_property
@@ -26,20 +27,26 @@ Secret = tuple[str, str, str]
 
 def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> Record:
     """Return the event with its secrets masked."""
-    message, changes = record.message, []
+    changes = []
+    rewordings = []
     for change in record.changes:
         hidden = _hidden(change, marked)
         if hidden is not change:
-            message = message.replace(describe_change(change), describe_change(hidden))
+            rewordings.append((describe_change(change), describe_change(hidden)))
         changes.append(hidden)
 
     def clean(text: str) -> str:
+        return masked_fact(text, mask, MASK)
+
+    def mask(text: str) -> str:
+        for clear, masked in rewordings:
+            text = text.replace(clear, masked)
         # An operator chooses the reason, so an event that quotes one is redacted by pattern only. Masking by value
         # would confirm a guessed secret.
         return _BY_PATTERN.by_pattern(text if record.author.why else redactor.by_value(text))
 
     author = replace(record.author, why=clean(record.author.why)) if record.author.why else record.author
-    message, because, hidden_changes = clean(message), clean(record.because), tuple(changes)
+    message, because, hidden_changes = clean(record.message), clean(record.because), tuple(changes)
     if (message, because, author, hidden_changes) == (record.message, record.because, record.author, record.changes):
         return record
     return replace(record, message=message, because=because, author=author, changes=hidden_changes)

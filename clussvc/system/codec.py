@@ -12,6 +12,9 @@ Invariants:
 * Decoding any input returns a value or raises ClusterError. Its memory use is bounded by a small multiple of the input
   size, which every caller limits.
 
+A text is a plain string. Its fact (:mod:`clussvc.model.facts.texts`) is stored beside the value, except in the
+proposals and configurations of level 4.
+
 Fields with defaults may be absent, so data written by an older release stays readable after an upgrade. The first byte
 of a proposal is its format version (:mod:`clussvc.state.format_versions`).
 """
@@ -30,8 +33,11 @@ import msgspec
 
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.catalogue import declared_facts
+from clussvc.model.facts.fact import Fact, facts_within
+from clussvc.model.facts.texts import facts_of, with_facts, with_texts
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
+from clussvc.model.levels import FACTS_LEVEL, FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
 from clussvc.model.messages import encodable
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.resources.resource_type import (
@@ -84,8 +90,11 @@ _UPDATES: Final[Mapping[str, type[Any]]] = {tag_of(cls): cls for cls in get_args
 _TAGGED: Final = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw])
 _PROPOSAL: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw])
 _AUTHORED: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw, Author])
-_AUTHORED_HEAD: Final = 0x96
-"""The first byte of a MessagePack array of six elements."""
+_WITH_FACTS: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw, Author, dict[str, Any]])
+_AUTHORED_HEAD: Final = b"\x96"
+_FACTS_HEAD: Final = b"\x97"
+"""The first bytes of MessagePack arrays of six and of seven elements."""
+_FACTS_FORMAT: Final = FORMAT_OF_LEVEL[FACTS_LEVEL]
 _BATCH: Final = msgspec.msgpack.Decoder(tuple[tuple[str, msgspec.Raw], ...])
 
 
@@ -95,19 +104,23 @@ _ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=encodable)
 # --- proposals -------------------------------------------------------------------------------------------------------
 
 
-def encode_proposal(proposal: Proposal) -> bytes:
-    """Encode a proposal.
+def encode_proposal(proposal: Proposal, level: int = LEVEL_MIN) -> bytes:
+    """Encode a proposal for a cluster at that functional level.
 
     Raises ClusterError: ``too-large`` above PROPOSAL_BYTES_MAX; ``not-encodable`` for a value that the format cannot
     represent (an integer of more than 63 bits, a string that is not valid Unicode).
     """
     tag, body = _update_parts(proposal.update, 0)
     message = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
-    if proposal.author != NOBODY:
+    version = max(format_of(proposal.update), FORMAT_OF_LEVEL[min(level, FACTS_LEVEL)])
+    facts = facts_of(proposal.update) if version >= _FACTS_FORMAT else {}
+    if facts:
+        message += proposal.author, facts
+    elif proposal.author != NOBODY:
         message.append(proposal.author)
     data = None
     try:
-        data = _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=format_of(proposal.update))
+        data = _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=version)
     finally:
         if (data is None or _LARGE_NUMBER.search(data)) and not _numbers_fit(proposal):
             raise ClusterError("not-encodable", f"{tag} contains a number of more than 63 bits; use a smaller one")
@@ -122,19 +135,33 @@ def decode_proposal(data: bytes) -> Proposal:
     with _DecodeGuard("proposal") as guard:
         body = guard.payload(data, PROPOSAL_BYTES_MAX, newest=PROPOSAL_VERSION_MAX)
         author = NOBODY
-        if body[:1] == bytes([_AUTHORED_HEAD]):
+        facts: dict[str, Any] = {}
+        if bytes(body[:1]) == _FACTS_HEAD and has_facts(data):
+            request, proposer, at_ms, tag, raw, author, facts = _WITH_FACTS.decode(body)
+        elif bytes(body[:1]) == _AUTHORED_HEAD:
             request, proposer, at_ms, tag, raw, author = _AUTHORED.decode(body)
         else:
             request, proposer, at_ms, tag, raw = _PROPOSAL.decode(body)
-        proposal = Proposal(
-            request=request, proposer=proposer, at_ms=at_ms, update=_decode_update(tag, raw, 0), author=author
-        )
+        update = attach_facts(_decode_update(tag, raw, 0), facts)
+        proposal = Proposal(request=request, proposer=proposer, at_ms=at_ms, update=update, author=author)
         if format_of(proposal.update) > max(data[0], BASE_FORMAT):
             # A release that knows only that format version would skip the field and apply a different update.
             raise _MalformedError(f"{tag} has a field that format version {data[0]} does not have")
         if _LARGE_NUMBER.search(data) and not _numbers_fit(proposal):
             raise _MalformedError("it contains a number of more than 63 bits")
     return proposal
+
+
+def has_facts(data: bytes) -> bool:
+    """Return whether an encoded proposal has a format that holds facts."""
+    return data[0] >= _FACTS_FORMAT
+
+
+def attach_facts(value: T, facts: Mapping[str, Any]) -> T:
+    """Return a decoded value with the facts that were stored beside it. Raises ValueError if one is malformed."""
+    if facts:
+        declared_facts()
+    return with_facts(value, facts)
 
 
 def _update_parts(update: Update, depth: int) -> tuple[str, object]:
@@ -173,7 +200,16 @@ def encode_config(config: Config) -> bytes:
     Raises ClusterError(``too-large``, ``not-encodable``) like encode_proposal.
     """
     version = CONFIG_VERSION if config.level >= CONFIG_VERSION_LEVEL else FORMAT_VERSION
-    return _encode(_without_unused_fields(config), "the configuration", CONFIG_BYTES_MAX, version=version)
+    shaped: Any = _without_unused_fields(config)
+    if config.level >= FACTS_LEVEL and (facts := facts_of(config)):
+        shaped["facts"] = facts
+    return _encode(shaped, "the configuration", CONFIG_BYTES_MAX, version=version)
+
+
+class _Beside(msgspec.Struct):
+    """What an encoded configuration has besides its fields."""
+
+    facts: dict[str, Any] = {}
 
 
 def decode_config(data: bytes) -> Config:
@@ -182,14 +218,27 @@ def decode_config(data: bytes) -> Config:
     Raises ClusterError: ``malformed-configuration``, or ``unknown-form`` for an unknown format version.
     """
     with _DecodeGuard("configuration") as guard:
-        config = _decoder(Config).decode(guard.payload(data, CONFIG_BYTES_MAX, newest=CONFIG_VERSION))
-        assert isinstance(config, Config)
+        body = guard.payload(data, CONFIG_BYTES_MAX, newest=CONFIG_VERSION)
+        config: Config = attach_facts(_decoder(Config).decode(body), _decoder(_Beside).decode(body).facts)
     return config
 
 
 def config_digest(config: Config) -> str:
     """Return the SHA-256 of the encoded configuration. It is equal on all nodes at the same log index."""
-    return hashlib.sha256(encode_config(without_prose(config))).hexdigest()
+    config = without_prose(config)
+    if config.level >= FACTS_LEVEL:
+        config = with_texts(config, _without_wording)
+    return hashlib.sha256(encode_config(config)).hexdigest()
+
+
+def _without_wording(text: str, _place: str) -> str:
+    """Return the codes and the values of a fact, which are the same whatever release has worded it."""
+    return repr([(fact.code, _own_values(fact)) for fact in facts_within(text)]) if isinstance(text, Fact) else text
+
+
+def _own_values(fact: Fact) -> list[tuple[str, object]]:
+    values = ((name, value) for name, value in sorted(fact.fields.items()) if not any(facts_within(value)))
+    return [(name, value) for name, value in values if value != fact.defaults.get(name, MISSING)]
 
 
 def digest_of(*parts: object) -> bytes:

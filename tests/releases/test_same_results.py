@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties.common import PROPERTIES
 from clussvc.model.resources.resource_type import for_level
@@ -88,11 +89,11 @@ def test_both_releases_reach_the_same_configuration(old_apply, steps, base):
         if isinstance(proposal.update, updates.SetLevel) or not allowed_at_level(config, proposal.update):
             continue
         try:
-            entry = codec.encode_proposal(proposal)
+            entry = codec.encode_proposal(as_of_level_4(proposal))
         except ClusterError:
             continue
         expected, digest = old_apply(config, entry)
-        config = apply(config, codec.decode_proposal(entry)).config
+        config = as_of_level_4(apply(config, as_of_level_4(codec.decode_proposal(entry))).config)
         assert without_prose(codec.decode_config(expected)) == without_prose(config), proposal.update
         assert digest == codec.config_digest(config), proposal.update
 

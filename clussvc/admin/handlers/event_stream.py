@@ -5,10 +5,10 @@ The cursor serves both pagination and subscription to new events.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from itertools import islice
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.handlers.base import BadArgument, Handler
@@ -22,7 +22,7 @@ from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 from clussvc.state.instances import resource_instances
 from clussvc.state.secret_events import redacted
 from clussvc.state.undo_marks import UNDOS, Undos
-from clussvc.system.codec import from_plain
+from clussvc.system.codec import attach_facts, from_plain
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Coverage, EventRow, Events, PolledEvents
@@ -89,9 +89,9 @@ class EventStreamHandler(Handler):
         for last in self._cursors(after=cursor, limit=1, only=Selection(before=gap, newest=True)):
             cursor = last.cursor
         replies = unlimited(self.access).inquire({"topic": "history", "after": cursor}).values()
-        answers = [reply["entries"] for reply in replies if reply.get("whole")]
-        most: list[object] = max(answers, key=len, default=[])
-        sent = from_plain(list[HistoryEntry], most)
+        answers = [reply for reply in replies if reply.get("whole")]
+        longest: Mapping[str, Any] = max(answers, key=lambda reply: len(reply["entries"]), default={"entries": []})
+        sent = attach_facts(from_plain(list[HistoryEntry], longest["entries"]), longest.get("entry_facts", {}))
         redactor = self.access.redactor()  # Events that an earlier release stored may contain secrets.
         safe = (replace(entry, record=redacted(entry.record, redactor, frozenset())) for entry in sent)
         found = list(islice(filter(only.matches, visible_events(self.access, safe)), limit))

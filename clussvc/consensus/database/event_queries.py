@@ -51,7 +51,8 @@ def read_events(connection: Connection, after: int, limit: int, only: Selection)
     columns = COLUMNS.replace("changes", "NULL") if isinstance(only, Retained) and not only.needs_changes else COLUMNS
     rows: list[Any] = []
     for source in sources:
-        query = f"SELECT {columns} FROM {source} WHERE {where} ORDER BY cursor {order} LIMIT ?"
+        source += " LEFT JOIN event_facts USING (cursor)"
+        query = f"SELECT {columns}, facts FROM {source} WHERE {where} ORDER BY cursor {order} LIMIT ?"
         rows += connection.exec_driver_sql(query, values).all()
     rows.sort(key=lambda row: (row[0], row[2] != GAP))  # The states at a gap follow it.
     return [*map(_entry, rows[-limit:] if only.newest else rows[:limit])]
@@ -109,9 +110,8 @@ def _compiled(pattern: str) -> re.Pattern[str]:
 
 
 def _entry(row: Sequence[Any]) -> HistoryEntry:
-    cursor, at_ms, name, message, kind, subject, event_id, severity, node, because, who, place, why, changes, number = (
-        row
-    )
+    cursor, at_ms, name, message, kind, subject, event_id, severity, node, because, *details, facts = row
+    who, place, why, changes, number = details
     record = Record(
         name=name,
         message=message,
@@ -125,4 +125,5 @@ def _entry(row: Sequence[Any]) -> HistoryEntry:
         changes=() if changes in (None, "[]") else codec.from_plain(tuple[ValueChange, ...], json.loads(changes)),
         number=number or 0,
     )
+    record = codec.attach_facts(record, json.loads(facts or "{}"))
     return HistoryEntry(cursor=cursor, at_ms=at_ms, record=record)

@@ -15,6 +15,7 @@ from sqlalchemy import Table
 
 from clussvc.consensus.database import tables
 from clussvc.model.config import Config
+from clussvc.model.facts.texts import facts_of
 from clussvc.model.objects.credentials import JoinToken
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.groups import FailoverRequest, Group, Move
@@ -239,6 +240,11 @@ def make_config(row: Row, sections: Mapping[str, Any]) -> Config:
 def event_row(entry: HistoryEntry) -> Row:
     """Return the row of an event."""
     return {"cursor": entry.cursor, "at_ms": entry.at_ms, **_attributes(entry.record, _RECORD)}
+
+
+def facts_row(entry: HistoryEntry) -> Row:
+    """Return the row with the facts of an event."""
+    return {"cursor": entry.cursor, "facts": facts_of(entry.record)}
 
 
 def detail_row(entry: HistoryEntry) -> Row | None:

@@ -25,7 +25,7 @@ import sqlite3
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -57,6 +57,7 @@ from clussvc.consensus.database.rows import (
     cluster_row,
     detail_row,
     event_row,
+    facts_row,
     later_cell,
     later_row,
     make_config,
@@ -64,6 +65,8 @@ from clussvc.consensus.database.rows import (
 )
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.texts import facts_of
+from clussvc.model.levels import FACTS_LEVEL
 from clussvc.model.outages.retention import STATE
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 from clussvc.model.voting.witness import Witness
@@ -75,6 +78,7 @@ EVENTS_MAX: Final = 100_000
 BUSY_MS: Final = 5_000
 """How long to wait for another process that uses the file, such as a backup."""
 
+_NO_OBJECTS: Final[Mapping[str, Any]] = {section.attribute: {} for section in SECTIONS}
 _MAGIC: Final = b"SQLite format 3\x00"
 _NO_SPACE = sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE, sqlite3.SQLITE_IOERR_WRITE
 """The errors of a write on a full disk; the last one stands for an exhausted quota. None comes from a sync."""
@@ -105,6 +109,8 @@ class _Changes:
     """Changed objects whose lists have changed."""
     later: list[Any]
     """New and changed objects whose later fields have changed."""
+    before: Mapping[Any, Any] = field(default_factory=dict)
+    """The objects as they are stored."""
 
 
 class DatabaseFull(ClusterError):
@@ -187,6 +193,8 @@ class SqliteConfigStore:
             connection = self._open(self._writer)
             if index < self._index:
                 return
+            if self._head is not None and self._head.sources.get("level", 0) != config.level:
+                self._cache = None  # The objects that have not changed may have facts that the former level lacked.
             changes = [_compare(section, config, self._cache) for section in SECTIONS]
             cached = {each.section.table.name: each.after for each in changes}
             before = self._head if self._cache is not None else None
@@ -202,17 +210,23 @@ class SqliteConfigStore:
                     _clear(connection)
                 for each in changes:
                     _write(connection, each)
+                    if config.level >= FACTS_LEVEL:
+                        _write_facts(connection, each)
                 if before is None or head.row != before.row:
                     connection.execute(delete(tables.cluster))
                     connection.execute(insert(tables.cluster), head.row)
                 if before is None or head.later != before.later:
                     _write_later(connection, tables.cluster.name, {"": head.later})
+                    if config.level >= FACTS_LEVEL:
+                        facts = facts_of(replace(config, **_NO_OBJECTS))
+                        _write_later(connection, f"{tables.cluster.name}.facts", {"": facts})
                 mark = {"id": 1, "log_index": index, "digest": _digest(head, cached)}
                 connection.execute(_REPLACE_MARK, mark)
                 dropped = 0
                 if fresh:
                     inserting(tables.events, known=True).run(connection, [*map(event_row, fresh)])
                     inserting(tables.event_details, known=True).run(connection, [*filter(None, map(detail_row, fresh))])
+                    inserting(tables.event_facts, known=True).run(connection, [*map(facts_row, fresh)])
                     self._outages = self._outages or OutageHistory(connection, self._object_events_max)
                     self._outages.add(entry for entry in unsaved if entry.record.name == STATE)
                     self._outages.record_states(index, config, fresh)
@@ -285,12 +299,11 @@ class SqliteConfigStore:
         later: dict[str, dict[str, Row]] = {}
         for section_name, key, values in connection.execute(select(tables.later_fields)):
             later.setdefault(section_name, {})[key] = values
-        cached = {
-            section.table.name: _read(connection, section, later.get(section.table.name, {})) for section in SECTIONS
-        }
+        cached = {section.table.name: _read(connection, section, later) for section in SECTIONS}
         config = make_config(row, {name: each.objects for name, each in cached.items()})
         of_cluster = later.get(tables.cluster.name, {}).get("", {})
-        return with_later(config, of_cluster), cached, row
+        facts = later.get(f"{tables.cluster.name}.facts", {}).get("", {})
+        return codec.attach_facts(with_later(config, of_cluster), facts), cached, row
 
     # --- Writing ------------------------------------------------------------------------------------------------------
 
@@ -305,6 +318,7 @@ class SqliteConfigStore:
         oldest_retained = select(func.min(tables.events.c.cursor)).scalar_subquery()
         dropped = connection.execute(delete(tables.events).where(tables.events.c.cursor <= newest_dropped)).rowcount
         connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_retained))
+        connection.execute(delete(tables.event_facts).where(tables.event_facts.c.cursor < oldest_retained))
         outages.mark_boundary()
         outages.trim(config)
         return dropped
@@ -517,6 +531,7 @@ def _compare(section: Section, config: Config, all_cached: Mapping[str, _Section
         moved=[key for key in moved if key not in touched],
         relisted=relisted,
         later=later,
+        before=cached.objects,
     )
 
 
@@ -568,6 +583,17 @@ def _write(connection: Connection, changes: _Changes) -> None:
         inserting(each.table).run(connection, members)
 
 
+def _write_facts(connection: Connection, changes: _Changes) -> None:
+    """Replace the facts of the objects in which they have changed."""
+    rows = {}
+    for key in (*changes.changed, *changes.new):
+        facts = facts_of(changes.after.objects[key])
+        if facts != facts_of(changes.before.get(key)):
+            rows[key] = facts
+    gone = [key for key in changes.gone if facts_of(changes.before[key])]
+    _write_later(connection, f"{changes.section.table.name}.facts", rows, gone)
+
+
 def _plain(row: Mapping[Any, Any]) -> Row:
     """Convert a row to a dict with plain keys. SQLAlchemy's column names are a str subclass."""
     return {str(name): value for name, value in row.items()}
@@ -587,8 +613,10 @@ def _write_later(connection: Connection, section: str, found: Mapping[Any, Row],
         connection.execute(insert(table), rows)
 
 
-def _read(connection: Connection, section: Section, later: Mapping[str, Row]) -> _SectionCache:
-    """Read one mapping of the configuration from its tables. ``later`` has the objects' later fields by key."""
+def _read(connection: Connection, section: Section, all_later: Mapping[str, Mapping[str, Row]]) -> _SectionCache:
+    """Read one mapping of the configuration from its tables. ``all_later`` is the table ``later_fields``."""
+    later = all_later.get(section.table.name, {})
+    facts = all_later.get(f"{section.table.name}.facts", {})
     lists: dict[str, dict[Any, list[Any]]] = {}
     for each in section.lists:
         columns = each.table.c
@@ -604,7 +632,8 @@ def _read(connection: Connection, section: Section, later: Mapping[str, Row]) ->
         row = _plain(mapping)
         key = row[section.key]
         members = {name: tuple(found.get(key, ())) for name, found in lists.items()}
-        objects[key] = with_later(section.from_row(key, row, members), later.get(str(key), {}))
+        value = with_later(section.from_row(key, row, members), later.get(str(key), {}))
+        objects[key] = codec.attach_facts(value, facts.get(str(key), {}))
         cached.positions[key] = row["position"]
         cached.digests[key] = codec.digest_of(key, objects[key])
     return cached

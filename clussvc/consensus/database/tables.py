@@ -368,7 +368,9 @@ later_fields = Table(
     Column("key", Text, primary_key=True),
     Column("values", JSON, nullable=False),
 )
-"""The later fields (:mod:`clussvc.state.format_versions`), by table and key."""
+"""The later fields (:mod:`clussvc.state.format_versions`), by table and key. The section ``TABLE.facts`` has the
+facts of the objects' texts.
+"""
 
 event_details = Table(
     "event_details",
@@ -381,6 +383,9 @@ event_details = Table(
     _number("number"),
 )
 """The author, reason and changed values of the events that have them."""
+
+event_facts = Table("event_facts", metadata, _numbered("cursor"), Column("facts", JSON, nullable=False))
+"""The facts of each event's message and reason. An event without a row was stored by release 0.5.0 or earlier."""
 
 outage_events = Table(
     "outage_events",
@@ -399,5 +404,5 @@ LATER_INDEXES: Final = (
 )
 """Created when a database is opened. SQLite maintains them under earlier releases too."""
 
-LATER_TABLES: Final = (later_fields, checkpoints, event_details, outage_events)
+LATER_TABLES: Final = (later_fields, checkpoints, event_details, event_facts, outage_events)
 """The tables added since the first revision. They are created when a database is opened, and keep its revision."""

@@ -9,6 +9,7 @@ from typing import Final
 from clussvc.api.engine.leftovers import abandoned_progress
 from clussvc.migrations.configuration.fence_fallbacks import keep_fallbacks
 from clussvc.migrations.configuration.old_rules import with_former_guarantee
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
@@ -41,7 +42,7 @@ def upgrade(config: Config, types: Sequence[TypeDeclaration]) -> Accepted:
         config = replace(with_former_guarantee(config), level=LEVEL_MIN)
     update = SetLevel(level=LEVEL_MAX, types=tuple(types))
     proposal = Proposal(request=RequestId("upgrade"), proposer=NodeId(0), at_ms=0, update=update)
-    raised = apply_update(_with_declarations(config, types), update, proposal)
+    raised = apply_update(_with_declarations(as_of_level_4(config), types), update, proposal)
     assert isinstance(raised, Accepted), raised
     announcement, *others = (replace(record, because="the stored data were converted") for record in raised.records)
     return Accepted(config=raised.config, records=bounded_records([announcement, *records, *others]))

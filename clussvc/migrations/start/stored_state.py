@@ -19,6 +19,7 @@ from clussvc.core.events import Committed, ConfigInstalled
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
 from clussvc.migrations.dismissal import is_dismissal
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.migrations.start.detection import has_earlier_database
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -52,7 +53,7 @@ class Replay(ReplicatedState):
     oldest_level = 0
 
     def __init__(self, index: int, config: Config | None, generation: int) -> None:
-        super().__init__(self._record, config, generation=generation)
+        super().__init__(self._record, config, translate=as_of_level_4, generation=generation)
         self.index = index
         self.replayed: list[Replayed] = []
         self.unconverted = config

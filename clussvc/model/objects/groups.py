@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties.constants import DEFAULT_PRIORITY, FAILOVER_TYPE, PARALLEL_TYPE
@@ -30,7 +31,7 @@ class Move:
     to: NodeId | None
     """The target node. If None, the coordinator chooses one when the group is released."""
     cause: MoveCause
-    because: str
+    because: Text
     bring_online: bool = False
 
 
@@ -39,7 +40,7 @@ class FailoverRequest:
     """The owner's request to fail the group over because the restart policy of a resource is exhausted."""
 
     resource: ResourceId
-    because: str
+    because: Text
     at_ms: int
     """The owner's wall-clock time in milliseconds since 1970."""
 
@@ -122,7 +123,7 @@ class Group:
     """The group was released because its owner fell silent, so its FailoverDelay applies."""
     awaits_fence: bool = False
     """Its last owner fell silent while a resource needed a fence, and is not yet known to run nothing."""
-    overlap: str = ""
+    overlap: Text = ""
     """Where and why it may last have run on two nodes at once. Kept until an administrator clears it."""
     measured_wait_ms: int = 0
     """While it awaits its owner: the wait that the coordinator has chosen for ``FailoverDelay=measured``."""
@@ -132,7 +133,7 @@ class Group:
     """True once the owner has released the group, was declared down or was readmitted. Only a released group can be
     assigned.
     """
-    released_because: str = ""
+    released_because: Text = ""
     released_cause: MoveCause = MoveCause.FIRST_PLACEMENT
     move: Move | None = None
     failover: FailoverRequest | None = None
@@ -144,7 +145,7 @@ class Group:
     """The times at which the group left a node whose client network had failed."""
     halted: bool = False
     """The group failed over too often and stays offline until it or one of its resources is brought online."""
-    placed_because: str = ""
+    placed_because: Text = ""
     moved_by_hand: bool = False
     """The last move was manual, so automatic failback leaves the group where it is."""
     homecoming: bool = False

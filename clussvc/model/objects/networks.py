@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NetworkId, NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties.constants import PING_TARGETS
@@ -24,7 +25,7 @@ class Interface:
     """The prefix length of the subnet; 0 if unknown."""
     adapter: str = ""
     """The name of the network interface that has the address; empty if unknown."""
-    trouble: str = ""
+    trouble: Text = ""
     """The fault that the node itself detects in the link, the address or the ping targets. Empty if there is none."""
     silent: tuple[NodeId, ...] = ()
     """The nodes that are up but whose heartbeats have stopped arriving on this network, sorted by node number."""

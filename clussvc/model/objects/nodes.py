@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.networks import Interface
@@ -40,7 +41,7 @@ class Node:
     """The number of the admission request that was granted during that boot."""
     stopping: bool = False
     """The node was asked to stop. It hands over its groups and accepts no new ones."""
-    down_because: str = ""
+    down_because: Text = ""
     evicting: bool = False
     """An administrator is evicting the node. It loses its vote once all up nodes agree on the current voters, and is
     then removed.
@@ -55,7 +56,7 @@ class Node:
     """Its latest pauses, lease losses and crashes, oldest first."""
     quarantined_until_ms: int = 0
     """The node is not admitted before this wall-clock time because it failed too often; 0 if not quarantined."""
-    fence_failure: str = ""
+    fence_failure: Text = ""
     """Why the last attempt to fence this incarnation failed. Cleared when it no longer has to be fenced."""
     interfaces: tuple[Interface, ...] = ()
     """This incarnation's latest report on each of its addresses. If empty, all addresses are assumed to work."""
@@ -73,17 +74,17 @@ class Node:
     """The groups that patching has stopped on the paused node, and that must not return yet."""
     paused_by_patch: bool = False
     """Only patching has paused the node, so patching may resume it."""
-    unready: Mapping[ResourceId, str] = field(default_factory=dict)
+    unready: Mapping[ResourceId, Text] = field(default_factory=dict)
     """Why the node could not take over these resources from their owners, as last reported (a missing program, for
     example).
     """
-    quorum_trouble: str = ""
+    quorum_trouble: Text = ""
     """Why the node cannot use the quorum disk or the witness, as it last reported; empty if it can."""
     quorum_paths: str = ""
     """Which of its paths to a multipath quorum disk are lost, and the remedy, as it last reported; empty if none."""
     needed_lease_ms: int = 0
     """The lease that the node last reported it needs under the timing profile ``auto``; 0 before its first report."""
-    needed_lease_because: str = ""
+    needed_lease_because: Text = ""
     down_ms: int = 0
     """The wall-clock time at which the node was declared down; 0 while it is up."""
     stopped: bool = False
@@ -100,15 +101,15 @@ class Node:
     """The node is down, and is still to be fenced."""
     fence_ms: int = 0
     """How long its fence devices last took to power it off; 0 if unknown."""
-    second_copies: Mapping[ResourceId, str] = field(default_factory=dict)
+    second_copies: Mapping[ResourceId, Text] = field(default_factory=dict)
     """What the node's probes have found of resources that the cluster runs elsewhere."""
-    unfence_failure: str = ""
+    unfence_failure: Text = ""
     """Why this incarnation could not unfence itself, as it last reported."""
     self_fence_methods: tuple[str, ...] = ()
     """The methods that the node last reported as armed while ``Config.self_fencing`` is on."""
     self_fence_lost: tuple[str, ...] = ()
     """The methods that it has had since self-fencing was last enabled, and lacks now."""
-    self_fence_detail: str = ""
+    self_fence_detail: Text = ""
     """Why it lacks a method."""
     replacing: bool = False
     """Its eviction leaves a vacant node with its name and settings."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, PropertyValue
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, RELOAD_DUE, code_in
@@ -21,7 +22,7 @@ class ReloadFailure:
     """A change of private properties that a running resource has rejected."""
 
     node: str
-    reason: str
+    reason: Text
     last_good: Mapping[str, PropertyValue | None]
     """The values that the resource gets instead of the configured ones, on any node. None: not set."""
 
@@ -72,7 +73,7 @@ class Resource:
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     state: ResourceState = ResourceState.OFFLINE
     """The state that the owner last reported under the group's epoch."""
-    detail: str = ""
+    detail: Text = ""
     online_ticket: int = 0
     """Incremented whenever an administrator brings the resource online. The owner then resets its fail count."""
     fail_ticket: int = 0
@@ -101,7 +102,7 @@ class Resource:
     """The values that it keeps instead of the configured ones until a deployment or a restart reaches it."""
     replaced: Mapping[str, PropertyValue | None] = field(default_factory=dict, repr=False)
     """The values that it had before they were set during its present run."""
-    warnings: Mapping[str, str] = field(default_factory=dict)
+    warnings: Mapping[str, Text] = field(default_factory=dict)
     """The warnings that the resource has raised during its latest run, by key."""
     failures: tuple[NodeFailure, ...] = ()
     """The latest failure on each node, oldest first. Cleared when an administrator brings the resource online."""

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.model.facts.fact import Text
+
 INTERRUPTIONS_MAX: Final = 20
 """How many are kept for each node. The oldest is dropped."""
 SERIES_MIN: Final = 3
@@ -41,7 +43,7 @@ class Interruption:
     ended_ms: int
     """On the node's wall clock."""
     duration_ms: int
-    because: str
+    because: Text
     whole_cluster: bool = False
     """No other node remained a member in the meantime."""
     shared: bool = False

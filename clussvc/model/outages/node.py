@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.fact import Text
+
 NODE_OUTAGE: Final = "node.outage"
 CLUSTER_OUTAGE: Final = "cluster.outage"
 
@@ -31,7 +33,7 @@ class OpenOutage:
     """The last time at which the node is known to have been in service, on its boot-time clock. It may be negative."""
     uncertainty_ms: int = 0
     """How much later the outage may have begun."""
-    because: str
+    because: Text
     planned: bool = False
     crashed: bool = False
     """The previous service process ended without a shutdown."""

@@ -70,9 +70,7 @@ def private_changes(
         return bad_property(
             owner,
             next(reversed(merged)),
-            Message(
-                "there can be at most {limit} private properties", "too-many-properties", limit=PRIVATE_PROPERTIES_MAX
-            ),
+            Message("there can be at most {limit} private properties", limit=PRIVATE_PROPERTIES_MAX),
         )
     return merged
 
@@ -81,7 +79,6 @@ def _private_problem(name: str, value: PropertyValue, bytes_max: int) -> str | N
     if not 1 <= len(name) <= PROPERTY_NAME_LENGTH_MAX or not is_printable(name) or name != name.strip():
         return Message(
             "a name has 1 to {limit} printable characters and no space at either end",
-            "property-name-form",
             limit=PROPERTY_NAME_LENGTH_MAX,
         )
     if isinstance(value, int) and not -(2**31) <= value <= ULONG_MAX:

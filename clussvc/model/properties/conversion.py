@@ -49,13 +49,13 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
         if values == "":
             return ()
         if not isinstance(values, tuple) or not all(isinstance(item, str) for item in values):
-            return BadValue(reason=Message("{value!r} is not a list of strings", "not-list-strings", value=value))
+            return BadValue(reason=Message("{value!r} is not a list of strings", value=value))
         for path in values if definition.form == "paths" else ():
             if not path.startswith("/") or min(path) < " ":
                 return BadValue(reason=f"{path!r} is not an absolute path")
         return values if bytes_of(values) <= PROPERTY_BYTES_MAX else too_long()
     if not isinstance(value, str):
-        return BadValue(reason=Message("{value!r} is not a string", "not-string", value=value))
+        return BadValue(reason=Message("{value!r} is not a string", value=value))
     if bytes_of(value) > PROPERTY_BYTES_MAX:
         return too_long()
     if definition.form == "profile":
@@ -66,9 +66,7 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
             chosen
             if chosen in definition.choices
             else BadValue(
-                reason=Message(
-                    "{value!r} is not one of {choices}", "not-a-choice", value=value, choices=Listed(definition.choices)
-                )
+                reason=Message("{value!r} is not one of {choices}", value=value, choices=Listed(definition.choices))
             )
         )
     return value
@@ -77,7 +75,7 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
 def convert_profile(value: str) -> Timing | BadValue:
     """Return the timing for a value of TimingProfile, or why the value is invalid."""
     return parse_profile(value) or BadValue(
-        reason=Message("{value!r} is not one of {choices}", "not-a-choice", value=value, choices=PROFILE_CHOICES)
+        reason=Message("{value!r} is not one of {choices}", value=value, choices=PROFILE_CHOICES)
     )
 
 
@@ -103,11 +101,7 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
 def _outside_range(definition: PropertyDef, number: int) -> BadValue:
     unit = _UNIT_NAMES.get(definition.quantity.unit, "")
     allowed = _range_of(definition)
-    return BadValue(
-        reason=Message(
-            "{number} is outside {allowed}{unit}", "outside-range", number=number, allowed=allowed, unit=unit
-        )
-    )
+    return BadValue(reason=Message("{number} is outside {allowed}{unit}", number=number, allowed=allowed, unit=unit))
 
 
 def _convert_delay(definition: PropertyDef, value: PropertyValue) -> int | BadValue:

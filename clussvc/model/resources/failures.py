@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId
 
 IGNORED_FAILURE: Final = "(ignored failure)"
@@ -53,7 +54,7 @@ class NodeFailure:
     """The latest failure of a resource on one node."""
 
     node: NodeId
-    detail: str
+    detail: Text
     """The monitor's description; see :func:`failed_operation` and :func:`root_cause`."""
     first_ms: int
     """The wall-clock time of the first failure that ``count`` includes."""

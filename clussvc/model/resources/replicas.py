@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.fact import Text
+
 PROMOTION_SCORE_MAX: Final = 2**63 - 1
 STATUS_TEXT_MAX: Final = 400
 REPEATABLE_BACKUP_OPTIONS: Final = ("exclude", "annotation", "db-include", "db-exclude", "repo1-storage-tag")
@@ -32,7 +34,7 @@ class ReplicaStatus:
     """The replica has everything written up to this time on the primary's wall clock, and ``fitness`` is that position
     in bytes. 0 if both are unknown.
     """
-    words: str = ""
+    words: Text = ""
     """The status as text for the administrator."""
 
 

@@ -332,7 +332,6 @@ def _unknown_names(info: TypeDeclaration, names: Iterable[str]) -> dict[str, str
             "{name} is not a property of that type{remedy}"
             if messages
             else "{name} is not a property of the type {type}{remedy}",
-            "unknown-private-property",
             name=name,
             type=display_name(info.name),
             known=listed,
@@ -347,7 +346,6 @@ def _out_of_range(known: PropertyInfo, value: int, unit: str) -> Message:
     )
     return Message(
         "{name} is {shown}; it must be in the range {allowed}",
-        "number-out-of-range",
         name=known.name,
         value=value,
         minimum=known.minimum,
@@ -393,9 +391,7 @@ def _normalized(kind: str, text: str) -> str:
 def declaration_problem(info: TypeDeclaration) -> str:
     """Return why the declaration cannot be registered, or an empty string if it can."""
     if not 0 < len(info.name) <= NAME_LENGTH_MAX or info.name != info.name.strip():
-        return Message(
-            "a name has 1 to {limit} characters and no space at either end", "type-name-form", limit=NAME_LENGTH_MAX
-        )
+        return Message("a name has 1 to {limit} characters and no space at either end", limit=NAME_LENGTH_MAX)
     if len(info.private) > TYPE_PROPERTIES_MAX:
         return f"it has {len(info.private)} properties; at most {TYPE_PROPERTIES_MAX} are allowed"
     seen: set[str] = set()
@@ -415,11 +411,12 @@ def declaration_problem(info: TypeDeclaration) -> str:
     if unknown:
         return Message(
             "it has a claim on {unknown}, which is not one of its properties",
-            "unknown-claimed-property",
             unknown=unknown[0],
         )
     if info.looks_alive_interval_ms < 0 or info.is_alive_interval_ms <= 0:
-        return Message("its poll intervals are not valid numbers of milliseconds", "poll-intervals-not-valid")
+        return Message(
+            "its poll intervals are not valid numbers of milliseconds",
+        )
     return ""
 
 

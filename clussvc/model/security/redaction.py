@@ -16,6 +16,7 @@ from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import quote, quote_plus, unquote
 
+from clussvc.model.facts.fact import masked_fact
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
 from clussvc.model.security.file_secrets import passwords_in, texts_of_file
@@ -105,8 +106,8 @@ class Redactor:
         return masked
 
     def redact(self, text: str) -> str:
-        """Mask secrets both by value and by pattern."""
-        return self.by_pattern(self.by_value(text))
+        """Mask secrets both by value and by pattern. A fact keeps its code, and its fields are masked too."""
+        return masked_fact(text, lambda plain: self.by_pattern(self.by_value(plain)), MASK)
 
     def redact_nested(self, value: Any) -> Any:
         """Redact a text, or nested lists and mappings of texts."""

@@ -170,8 +170,7 @@ class ClusterParameters:
             problems.append(f"There are {len(self.vips)} further virtual addresses; a cluster has at most {VIPS_MAX}.")
         vips = self.all_vips
         problems += [
-            Message("{vip} is listed as a virtual address more than once.", "repeated-virtual-address", vip=vip)
-            for vip in _repeated(vips)
+            Message("{vip} is listed as a virtual address more than once.", vip=vip) for vip in _repeated(vips)
         ]
         if self.mac is not None:
             wanted = self.mode is not OperationMode.UNICAST
@@ -286,7 +285,6 @@ def validate_hosts(cluster: ClusterParameters, hosts: Sequence[HostParameters]) 
         problems += [
             Message(
                 "Host {node!r}: no port rule matches {scope}; 'nlb params' lists the rules.",
-                "no-matching-rule",
                 node=host.node,
                 scope=each.scope.text(),
             )

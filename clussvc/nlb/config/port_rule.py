@@ -204,17 +204,22 @@ class PortRule:
         problems = list(probe.problems())
         if self.resource:
             problems.append(
-                Message("it names a resource and a probe; a rule can use only one of them", "names-resource-probe")
+                Message(
+                    "it names a resource and a probe; a rule can use only one of them",
+                )
             )
         if self.mode is FilteringMode.DISABLED:
-            problems.append(Message("a Disabled rule cannot have a probe", "disabled-rule-cannot-probe"))
+            problems.append(
+                Message(
+                    "a Disabled rule cannot have a probe",
+                )
+            )
         if not probe.port and self.start_port == 0:
             problems.append("the probe does not know the port of the server; name it, as in probe=tcp:80")
         elif not probe.port and self.protocol is Protocol.UDP:
             problems.append(
                 Message(
                     "a probe uses TCP, but the rule is for UDP; name a TCP port of the server, as in probe=tcp:53",
-                    "probe-uses-tcp",
                 )
             )
         return problems

@@ -123,7 +123,7 @@ def parse_probe(given: Mapping[str, str]) -> HealthProbe | str | None:
     text = given.get("probe")
     if text is None:
         lonely = next((name for name in OPTIONS if name in given), None)
-        return Message("{lonely}= needs probe=", "needs-probe", lonely=lonely) if lonely is not None else None
+        return Message("{lonely}= needs probe=", lonely=lonely) if lonely is not None else None
     found = re.fullmatch(r"(tcp)(?::([0-9]{1,5}))?|(http):([0-9]{1,5})?(/[!-~]*)", text, re.IGNORECASE)
     path = found[5] if found is not None and found[5] is not None else ""
     port = (found[2] or found[4]) if found is not None else None
@@ -131,7 +131,6 @@ def parse_probe(given: Mapping[str, str]) -> HealthProbe | str | None:
         return Message(
             "{text!r} is not a probe; give tcp, tcp:PORT, http:/PATH or http:PORT/PATH, the path with at most {limit}"
             " ASCII characters",
-            "not-probe-tcp",
             text=text,
             limit=PATH_LENGTH_MAX,
         )

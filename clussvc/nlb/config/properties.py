@@ -157,7 +157,6 @@ def _unsupported(cluster: ClusterParameters) -> list[str]:
     found: list[str] = [
         Message(
             "Port rule '{rule}': affinity after a client's last connection is not supported; omit timeout=.",
-            "port-rule-affinity",
             rule=rule.title,
         )
         for rule in cluster.rules
@@ -166,7 +165,7 @@ def _unsupported(cluster: ClusterParameters) -> list[str]:
     if not cluster.mask_source_mac:
         found.append(
             Message(
-                "MaskSourceMAC is 0; hosts never send from the cluster MAC address, so it must be 1.", "mask-source-mac"
+                "MaskSourceMAC is 0; hosts never send from the cluster MAC address, so it must be 1.",
             )
         )
     return found

@@ -1,9 +1,9 @@
 """Monitor protocol: framing of the commands and reports between the service and a monitor on a Unix socket pair.
 
-Each frame (:mod:`clussvc.system.framing`) holds one msgpack array ``[tag, fields]``. Each side accepts only the classes
-that the other may send. Anything else, and any frame above ``FRAME_BYTES_MAX``, is a protocol error that closes the
-connection. Nothing is ever unpickled. ``Ping`` and ``Pong`` belong to this layer and show that the monitor's main loop
-is still running.
+Each frame (:mod:`clussvc.system.framing`) holds one msgpack array ``[tag, fields, facts]``. Each side accepts only the
+classes that the other may send. Anything else, and any frame above ``FRAME_BYTES_MAX``, is a protocol error that closes
+the connection. Nothing is ever unpickled. ``Ping`` and ``Pong`` belong to this layer and show that the monitor's main
+loop is still running.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from typing import Any, Final, Generic, TypeVar, get_args
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.catalogue import declared_facts
+from clussvc.model.facts.texts import facts_of, with_facts
 from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport, OpenResource
 from clussvc.model.tags import tag_of, tagged
@@ -51,6 +53,7 @@ class Pong:
 class _Envelope(msgspec.Struct, array_like=True):
     tag: str
     fields: msgspec.Raw
+    facts: dict[str, Any] = {}
 
 
 _T = TypeVar("_T")
@@ -68,7 +71,7 @@ class MessageCodec(Generic[_T]):
         """Return the frame for ``message``. Raises ClusterError(``message-too-large``)."""
         tag = tag_of(type(message))
         assert tag in self._decoders, f"{tag} does not belong to this side of the protocol"
-        body = self._encoder.encode((tag, message))
+        body = self._encoder.encode((tag, message, facts_of(message)))
         if len(body) > FRAME_BYTES_MAX and isinstance(message, OpenResource):
             # An error would end the service, on each node that is given the group.
             problem = (
@@ -91,7 +94,9 @@ class MessageCodec(Generic[_T]):
             decoder = self._decoders.get(envelope.tag)
             if decoder is None:
                 raise _protocol_error(f"it sent an unknown message {envelope.tag[:60]!r}")
-            message: _T = decoder.decode(envelope.fields)
+            if envelope.facts:
+                declared_facts()
+            message: _T = with_facts(decoder.decode(envelope.fields), envelope.facts)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             # Invalid UTF-8 raises UnicodeDecodeError, which is a ValueError.
             raise _protocol_error(f"it sent a malformed message: {error}") from error

@@ -158,6 +158,7 @@ def _prepare_start(
 
     Return the bootstrap record and, if the node must start without a log, the reason why its log is unusable.
     """
+    from clussvc.migrations.sentences.translation import as_of_level_4
     from clussvc.migrations.start.conversion import convert, convert_locally
     from clussvc.setup.clone_check import refuse_clone
     from clussvc.setup.forced_start import discard_overruled_log, force_quorum, reset_log
@@ -181,7 +182,7 @@ def _prepare_start(
     if flags.resetquorumlog:
         bootstrap, lost_log = reset_log(file, bootstrap)
     if flags.forcequorum:
-        bootstrap = force_quorum(file, bootstrap, flags.forcequorum, on_wait=on_wait)
+        bootstrap = force_quorum(file, bootstrap, flags.forcequorum, translate=as_of_level_4, on_wait=on_wait)
     return bootstrap, lost_log
 
 

@@ -59,6 +59,7 @@ from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.groups.providers import host_mounts, readiness_values
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.texts import facts_of
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.records import GAP
@@ -141,7 +142,7 @@ class NodeQueries:
             return json.dumps({**question, "sent_ms": sent[0], "index": view.index}).encode()
 
         if node.id == view.node:
-            return {**json.loads(self.answer(build_reply())), "ahead_ms": 0}
+            return {**_decoded(self.answer(build_reply())), "ahead_ms": 0}
         peer = view.peers.get(node.id)
         faults = [fault for fault in view.links if fault.link == {view.node, node.id}]
         # Lost heartbeats in either direction may be a cut that TCP has not noticed yet.
@@ -160,7 +161,7 @@ class NodeQueries:
                 FrameKind.NODE_QUERY,
                 build_reply,
             )
-            back_ms, answer = wall_ms(), json.loads(reply)
+            back_ms, answer = wall_ms(), _decoded(reply)
         except (OSError, ValueError, ClusterError) as error:
             if was_stopped(node):
                 return {"silent": "its service is stopped"}
@@ -232,7 +233,7 @@ class NodeQueries:
         quoting = reply.keys() & _QUOTING
         if quoting and not is_masked_later:
             reply |= {name: self._access.redactor().redact_nested(reply[name]) for name in quoting}
-        return json.dumps({**reply, "came_ms": received_ms, "left_ms": wall_ms()}).encode()
+        return json.dumps({**reply, "facts": facts_of(reply), "came_ms": received_ms, "left_ms": wall_ms()}).encode()
 
     def _machine(self, question: Payload) -> Payload:
         disks = self._disks() if question.get("devices") else ()
@@ -396,7 +397,7 @@ class NodeQueries:
         entries = self._access.history(after=question["after"], limit=200) if reaches else []
         known = list(itertools.takewhile(lambda each: each.record.name != GAP, entries))
         is_newest = reaches and not entries and self._access.view().index >= question["index"]
-        return {"entries": codec.to_plain(known), "whole": bool(known or is_newest)}
+        return {"entries": codec.to_plain(known), "entry_facts": facts_of(known), "whole": bool(known or is_newest)}
 
 
 def _is_running(resource: Resource) -> bool:
@@ -404,3 +405,9 @@ def _is_running(resource: Resource) -> bool:
     has_failed = resource.detail and not reports_waiting(resource.detail)
     failing = has_failed or any(not each.recovered for each in resource.failures)
     return resource.state is ResourceState.ONLINE or (resource.state.pending and not failing)
+
+
+def _decoded(reply: bytes) -> dict[str, Any]:
+    """Return a node's reply with the facts of its texts. Raises ValueError."""
+    answer: dict[str, Any] = json.loads(reply)
+    return codec.attach_facts(answer, answer.pop("facts", {}))

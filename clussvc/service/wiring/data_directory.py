@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from clussvc.consensus.database.store import SqliteConfigStore
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import FACTS_LEVEL
 from clussvc.service.hot_restart import Handover
 from clussvc.service.runtime import die
 from clussvc.service.workers.data_dir_watch import DataDirWatch
@@ -29,6 +31,8 @@ class DataDirectory:
             # The database is only a copy of the log's state. It is empty or belongs to another log generation, so do
             # not use it.
             stored = read_initial_snapshot(file, bootstrap.quorum)
+        if stored is not None and stored[1].level < FACTS_LEVEL:
+            stored = stored[0], as_of_level_4(stored[1])
         self.stored = stored
         """The log index and the configuration at the start. Like the quorum and the timing, it is never updated."""
         config = stored[1] if stored else None

@@ -12,6 +12,7 @@ from clussvc.core.actions import (
 from clussvc.core.events import (
     MonitorReported,
 )
+from clussvc.migrations.sentences.translation import with_texts_read
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
 from clussvc.model.settings import Timing
 from clussvc.monitor.client.leftovers import release_leftovers
@@ -28,8 +29,16 @@ class Monitors:
     """The monitors' supervisor, their command line, and the dirty markers that outlive a crash."""
 
     def __init__(
-        self, file: NodeConfig, runtime: Runtime, *, timing: Callable[[], Timing], uses_sysrq: Callable[[], bool]
+        self,
+        file: NodeConfig,
+        runtime: Runtime,
+        *,
+        timing: Callable[[], Timing],
+        uses_sysrq: Callable[[], bool],
+        inherits: bool,
     ) -> None:
+        """``inherits`` means that the service has restarted in place, so that its monitors may run release 0.5.0."""
+        self._inherits = inherits
         self._node_config = file
         self._runtime = runtime
         self._timing = timing
@@ -75,5 +84,7 @@ class Monitors:
         )
 
     def _handle_report(self, name: str, report: MonitorReport) -> None:
+        if self._inherits:
+            report = with_texts_read(report)
         redacted = self._runtime.secrets.report(on_steady_clock(report))
         self._runtime.inbox.put(MonitorReported(monitor=name, report=redacted))

@@ -80,6 +80,7 @@ class Parts:
         self._clock = SystemClock()
         self._started_ms = self._clock.now_ms()
         self._node = NodeId(file.node_id)
+        self._inherits_monitors = handover is not None
         self.data = DataDirectory(file, bootstrap, handover)
         self.timing = self.data.first_timing
         """The timing in use. Only the core thread replaces it."""
@@ -148,6 +149,7 @@ class Parts:
             self.runtime,
             timing=lambda: self.timing,
             uses_sysrq=lambda: self.fencing.self_fencing.monitors_use_sysrq(),
+            inherits=self._inherits_monitors,
         )
         self.second_copies = second_copy_watch(self.backend, self.types.background_inspector, file)
 

@@ -25,9 +25,11 @@ from clussvc.core.events import (
     ProposalFailure,
 )
 from clussvc.migrations.dismissal import dismissing_snapshot
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.migrations.start.conversion import require_conversion
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import FACTS_LEVEL, LEVEL_MIN
 from clussvc.model.ports.proposals import Outcome, OutcomeKind
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
@@ -134,8 +136,11 @@ class ReplicatedLog:
                 fate = ProposalFailure.NOT_APPLIED if outcome.kind is OutcomeKind.REFUSED else ProposalFailure.UNKNOWN
                 failed(fate, outcome.detail)
 
+        config = self._runtime.core.config
+        level = config.level if config else LEVEL_MIN
+        proposal = as_of_level_4(action.proposal) if level < FACTS_LEVEL else action.proposal
         try:
-            command = codec.encode_proposal(action.proposal)
+            command = codec.encode_proposal(proposal, level)
         except ClusterError as error:
             failed(ProposalFailure.UNENCODABLE, error.message)
             return

@@ -35,7 +35,6 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
     if resource.instance_of is not None or config.groups[resource.group].parallel:
         return bad_argument(
             "Resource {resource!r} runs on several nodes at once, so it cannot have checkpoints.",
-            "checkpoint-of-parallel",
             resource=resource.name,
         )
     checkpoints = dict(config.checkpoints)
@@ -53,7 +52,12 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
         else:
             checkpoints[known] = Checkpoint(id=known, resource=resource.id, path=path, secret=update.secret)
     if len(checkpoints) > CHECKPOINTS_MAX:
-        return limit_reached(Message("checkpoints", "checkpoints"), CHECKPOINTS_MAX)
+        return limit_reached(
+            Message(
+                "checkpoints",
+            ),
+            CHECKPOINTS_MAX,
+        )
     if checkpoints == config.checkpoints:
         return Accepted(config=config)
     changes = [
@@ -84,7 +88,6 @@ def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
             return bad_argument(
                 "{path} was not saved as a checkpoint of resource {resource!r}: it has {size} bytes compressed, and"
                 " the limit for {scope} is {limit}. Put it on a disk of the group.",
-                "not-saved-checkpoint",
                 path=old.path,
                 resource=resource.name,
                 size=size,
@@ -110,7 +113,6 @@ def _not_found(resource: str, path: str) -> Report:
         "checkpoint-not-found",
         _STATUS_NOT_FOUND,
         "{path!r} is not a checkpoint of resource {resource!r}. To list them: {command}",
-        "not-checkpoint-resource",
         path=path[:200],
         resource=resource,
         command=Suggestion("resource checkpoints", resource),

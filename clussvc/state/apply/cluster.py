@@ -77,7 +77,6 @@ def check_endpoints(addresses: tuple[str, ...], port: int, admin_port: int) -> R
     if not 1 <= port <= 65_535 or not 0 <= admin_port <= 65_535:
         return bad_argument(
             "Ports must be in the range 1..65535 (0: no remote administration), not {port} and {admin_port}.",
-            "port-out-of-range",
             port=port,
             admin_port=admin_port,
         )
@@ -183,7 +182,6 @@ def set_cluster_properties(config: Config, update: SetClusterProperties, at_ms: 
             Message(
                 "{profile} is faster than {present}, and the current leases are longer; run the command on a node of a"
                 " later release, which can switch a running cluster to a faster profile",
-                "faster-than-current",
                 profile=timing.profile,
                 present=config.timing.profile,
             ),
@@ -210,7 +208,7 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
             return bad
     if update.expires_ms <= at_ms:
         return bad_argument(
-            "The join token would have expired already; give a time in the future.", "join-token-expired"
+            "The join token would have expired already; give a time in the future.",
         )
     tokens = {token.id: token for token in config.tokens.values() if token.expires_ms > at_ms}
     if update.token in tokens:

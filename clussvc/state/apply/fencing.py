@@ -47,9 +47,7 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
     if len(config.fence_devices) >= FENCE_DEVICES_MAX:
         return limit_reached("fence devices", FENCE_DEVICES_MAX)
     if len(update.agent) > _AGENT_LENGTH_MAX or not _AGENT.fullmatch(update.agent):
-        reason = Message(
-            "{agent!r} is neither a program name nor an absolute path", "neither-program-name", agent=update.agent[:80]
-        )
+        reason = Message("{agent!r} is neither a program name nor an absolute path", agent=update.agent[:80])
         return bad_property(f"fence device {update.name!r}", "Agent", reason)
     blank = FenceDevice(id=update.device, name=update.name, node=node.id, agent=update.agent)
     device = _changed(blank, update, level=config.level)
@@ -196,7 +194,11 @@ def _changed(
     for name, value in update.private.items():
         if name.casefold() in RESERVED:
             return bad_property(
-                owner, name, Message("the cluster sets this parameter itself", "cluster-sets-parameter")
+                owner,
+                name,
+                Message(
+                    "the cluster sets this parameter itself",
+                ),
             )
         if "=" in name or _has_line_break(name) or _has_line_break(value):
             return bad_property(
@@ -204,7 +206,6 @@ def _changed(
                 name[:255],
                 Message(
                     "an agent parameter must be a single line, and its name must not contain '='",
-                    "agent-parameter-single",
                 ),
             )
     private = private_changes(owner, device.private, update.private)

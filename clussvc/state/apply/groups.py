@@ -146,7 +146,6 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     if later and not update.instances:
         reason = Message(
             "a release without parallel groups cannot set it; run the command on a node of a later release",
-            "release-without-parallel",
         )
         return bad_property(owner, next(each.name for each in GROUP_PROPERTIES if each.attribute == later[0]), reason)
     private = private_changes(owner, group.private, update.private)

@@ -46,7 +46,11 @@ def admit_node(config: Config, update: AdmitNode) -> Result:
     token = config.tokens.get(update.token)
     if token is None or token.secret_sha256 != update.secret_sha256:
         # Both cases get the same refusal so that it does not reveal which tokens exist.
-        return token_refused(Message("it is unknown or has already been used", "token-unknown"))
+        return token_refused(
+            Message(
+                "it is unknown or has already been used",
+            )
+        )
     vacancy = vacancy_named(config, update.node_name)
     bad = _token_problem(token, update)
     bad = bad or check_new_name(config, "node", update.node_name, instead_of=vacancy.name if vacancy else "")

@@ -90,9 +90,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
     if update.incarnation != node.incarnation:
         return stale(f"{node.name} was admitted meanwhile (incarnation {node.incarnation})")
     if (update.boot, update.attempt) <= (node.boot, node.attempt):
-        return stale(
-            Message("this admission request of {node} was already granted", "admission-request-already", node=node.name)
-        )
+        return stale(Message("this admission request of {node} was already granted", node=node.name))
     if config.quarantined(node, at_ms):
         return node_in_quarantine(node.name)
     because = update.because or f"{node.name} asked to be admitted"
@@ -304,7 +302,6 @@ def node_settled(config: Config, update: NodeSettled) -> Result:
         return stale(
             Message(
                 "{node} has changed since it confirmed the switch to the quorum disk",
-                "changed-since-confirmed",
                 node=node.name,
             )
         )

@@ -176,7 +176,6 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         return stale(
             Message(
                 "group {group!r} is parallel, so only its instances have owners",
-                "parallel-has-no-owner",
                 group=group.name,
             )
         )
@@ -332,7 +331,6 @@ def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
         return stale(
             Message(
                 "no failover was requested for group {group!r} under epoch {epoch}",
-                "no-failover-requested",
                 group=group.name,
                 epoch=update.epoch,
             )

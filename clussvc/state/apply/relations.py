@@ -119,7 +119,6 @@ def set_alternatives(config: Config, update: SetAlternatives) -> Result:
     if len(update.sets) > SETS_MAX or not all(set(each) <= set(resource.depends_on) for each in update.sets):
         return bad_argument(
             "Alternatives of {resource} must be at most {limit} sets of its own dependencies.",
-            "alternatives-most-sets",
             resource=resource.name,
             limit=SETS_MAX,
         )

@@ -79,7 +79,6 @@ def register_type(config: Config, update: RegisterType) -> Result:
                 Message(
                     "the cluster has version {version} of it with a different declaration; install the same package on"
                     " all nodes, or raise the version in the declaration",
-                    "cluster-version-different",
                     version=old.version,
                 ),
             )

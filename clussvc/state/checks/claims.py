@@ -52,7 +52,7 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
     for node in config.nodes.values():
         for address in node.addresses:
             if mine.get(("address", address.partition("%")[0])):
-                owner = Message("node {node} as its host address", "node-host-address", node=node.name)
+                owner = Message("node {node} as its host address", node=node.name)
                 return claimed_twice(resource.name, "address", address, owner, shared=True)
     return None
 

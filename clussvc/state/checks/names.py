@@ -37,9 +37,13 @@ def _problem(name: str) -> str | None:
     if not 1 <= len(name) <= NAME_LENGTH_MAX:
         return f"a name has 1 to {NAME_LENGTH_MAX} characters"
     if not is_printable(name):
-        return Message("it contains a control character", "contains-control-character")
+        return Message(
+            "it contains a control character",
+        )
     if name != name.strip():
-        return Message("it begins or ends with a space", "begins-ends-space")
+        return Message(
+            "it begins or ends with a space",
+        )
     if name.startswith("/"):
         return "it begins with '/', like an option"
     return None
@@ -51,7 +55,9 @@ def _node_problem(name: str) -> str | None:
     if not _NODE_NAME.fullmatch(name):
         return "a node's name consists of letters, digits, '-', '_' and '.' and begins with a letter or digit"
     if name.isdecimal():
-        return Message("a name of digits would be mistaken for a node number", "name-digits-mistaken")
+        return Message(
+            "a name of digits would be mistaken for a node number",
+        )
     return None
 
 
@@ -85,7 +91,7 @@ def _taken(config: Config, kind: str, wanted: str) -> bool:
 
 def with_existing_name(config: Config, refusal: Report) -> Report:
     """Reword the refusal of a name that differs only in case from an existing one, so that it gives the latter."""
-    if not isinstance(refusal.message, Message) or refusal.message.id != "object-exists":
+    if refusal.code != "object-exists" or refusal.fields.keys() != {"kind", "name"}:
         return refusal
     kind, name = refusal.fields["kind"], refusal.fields["name"]
     objects: dict[str, Iterable[Group | Resource | Node | Network | FenceDevice]] = {
@@ -100,6 +106,6 @@ def with_existing_name(config: Config, refusal: Report) -> Report:
             template = (
                 "A {kind} named {existing!r} already exists, and names are not case-sensitive; choose another name."
             )
-            message = Message(template, "object-exists", kind=kind, name=name, existing=existing)
+            message = Message(template, kind=kind, name=name, existing=existing)
             return replace(refusal, message=message)
     return refusal

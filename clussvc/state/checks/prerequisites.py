@@ -49,17 +49,19 @@ def _primary_problems(config: Config, primary: Resource, name: str) -> tuple[str
         return (
             Message(
                 "it should manage the replicas of {name!r}, which is not a resource of a parallel group",
-                "should-manage-replicas",
                 name=name,
             ),
         )
     if config.groups[primary.group].parallel or primary.instance_of is not None:
-        return (Message("a primary resource cannot be in a parallel group", "primary-resource-cannot-parallel"),)
+        return (
+            Message(
+                "a primary resource cannot be in a parallel group",
+            ),
+        )
     others = (each for each, _ in primary_resources_of(config, replicated) if each.id != primary.id)
     return tuple(
         Message(
             "{name!r} also manages the replicas of {replicated!r}; delete one of the two",
-            "also-manages-replicas",
             name=each.name,
             replicated=replicated.name,
         )

@@ -130,7 +130,6 @@ def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str 
     able = ", ".join(config.node_name(each) for each in resource.in_step)
     return Message(
         "the replica on {node} may lack commits of {resource}; in sync: {able}",
-        "replica-may-lack",
         node=config.node_name(node),
         resource=resource.name,
         able=able,

@@ -56,15 +56,15 @@ def path_problem(path: str) -> str:
         return Message(
             "is a Windows path or registry key; name the file or directory that holds the program's settings on Linux,"
             " such as /etc/NAME",
-            "windows-path-registry",
         )
     if not path.startswith("/") or len(path) > PATH_LENGTH_MAX or "\0" in path:
-        return Message("is not the absolute path of a file or directory", "not-absolute-path")
+        return Message(
+            "is not the absolute path of a file or directory",
+        )
     parts = path.split("/")[1:]
     if len(parts) < 2 or "" in parts or "." in parts or ".." in parts:
         return Message(
             "cannot be a checkpoint; name a file or directory below a top-level directory, such as /etc/NAME",
-            "cannot-checkpoint-name",
         )
     return ""
 

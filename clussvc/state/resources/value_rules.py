@@ -49,7 +49,6 @@ def check_ip_address(values: Mapping[str, PropertyValue], *, prefix_max: int = 3
         problems.append(
             Message(
                 "SubnetMask is {mask!r}; its prefix length must be in the range 1..{prefix_max}",
-                "subnetmask-prefix-length",
                 mask=mask,
                 prefix_max=prefix_max,
             )
@@ -60,7 +59,6 @@ def check_ip_address(values: Mapping[str, PropertyValue], *, prefix_max: int = 3
             problems.append(
                 Message(
                     "Address {address} is the network or broadcast address of {network}, not a host address",
-                    "address-network-broadcast",
                     address=address,
                     network=network,
                 )

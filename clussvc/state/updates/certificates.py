@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.tags import tagged
@@ -64,6 +65,6 @@ class RecordAudit:
     """Add an event ``audit.ACTION`` about access to the cluster to the history. The configuration stays as it is."""
 
     action: str
-    message: str
+    message: Text
     node: NodeId
     warning: bool = False

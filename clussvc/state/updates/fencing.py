@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.tags import tagged
@@ -53,7 +54,7 @@ class RecordFencing:
     node: NodeId
     device: str
     step: FenceStep
-    because: str
+    because: Text
 
 
 @tagged("CancelFencing")
@@ -72,7 +73,7 @@ class ReportUnfencing:
 
     node: NodeId
     incarnation: int
-    failure: str
+    failure: Text
 
 
 @tagged("SetSelfFencing")
@@ -91,4 +92,4 @@ class ReportSelfFencing:
     node: NodeId
     setting: str
     methods: tuple[str, ...]
-    detail: str
+    detail: Text

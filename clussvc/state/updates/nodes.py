@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.outages.interruptions import Interruption
@@ -21,7 +22,7 @@ class NodeUp:
     """The incarnation before this admission, as a precondition."""
     boot: int
     attempt: int
-    because: str = ""
+    because: Text = ""
 
 
 @tagged("NodeDown")
@@ -35,7 +36,7 @@ class NodeDown:
     node: NodeId
     incarnation: int
     voters_version: int
-    because: str
+    because: Text
     stopped: bool = False
     silent: bool = False
     """The node is only silent and may return, so its groups wait for their FailoverDelay."""
@@ -61,7 +62,7 @@ class NodeFenced:
 
     node: NodeId
     incarnation: int
-    because: str
+    because: Text
     duration_ms: int = 0
     """How long the device took."""
 
@@ -73,7 +74,7 @@ class FencingFailed:
 
     node: NodeId
     incarnation: int
-    because: str
+    because: Text
 
 
 @tagged("ConfirmNodeDown")
@@ -103,7 +104,7 @@ class ReportNodeFault:
     """
 
     node: NodeId
-    because: str
+    because: Text
 
 
 @tagged("ReportNodeOutage")
@@ -114,7 +115,7 @@ class ReportNodeOutage:
     node: NodeId
     incarnation: int
     """The new incarnation, as a precondition."""
-    because: str
+    because: Text
     began_ms: int
     """The node's last sign of life, on its wall clock."""
     duration_ms: int

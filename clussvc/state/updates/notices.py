@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.tags import tagged
@@ -18,7 +19,7 @@ class SetResourceWarning:
     resource: ResourceId
     node: NodeId
     key: str
-    text: str
+    text: Text
 
 
 @tagged("ReportResourceEvent")
@@ -28,7 +29,7 @@ class ReportResourceEvent:
 
     resource: ResourceId
     node: NodeId
-    text: str
+    text: Text
     error: bool = False
 
 
@@ -49,7 +50,7 @@ class ReportReloadFailure:
 
     resource: ResourceId
     node: NodeId
-    reason: str
+    reason: Text
     rejected: Mapping[str, PropertyValue | None]
     last_good: Mapping[str, PropertyValue | None]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause
 from clussvc.model.tags import tagged
@@ -20,7 +21,7 @@ class MoveGroup:
     group: GroupId
     to: NodeId | None
     cause: MoveCause
-    because: str
+    because: Text
     epoch: int | None = None
     at_ms: int = 0
     """The wall-clock time at which a failover is counted if the cause is RESOURCE_FAILURE or NETWORK_FAILURE."""
@@ -34,7 +35,7 @@ class AssignGroup:
     group: GroupId
     epoch: int
     to: NodeId
-    because: str
+    because: Text
     at_ms: int = 0
     counts_as_failover: bool = False
 
@@ -56,7 +57,7 @@ class GroupReleased:
     group: GroupId
     epoch: int
     node: NodeId
-    because: str
+    because: Text
 
 
 @tagged("RequestFailover")
@@ -67,7 +68,7 @@ class RequestFailover:
     group: GroupId
     epoch: int
     resource: ResourceId
-    because: str
+    because: Text
     at_ms: int
 
 
@@ -81,7 +82,7 @@ class DenyFailover:
 
     group: GroupId
     epoch: int
-    because: str
+    because: Text
     halt: bool
 
 
@@ -94,4 +95,4 @@ class CancelMove:
     epoch: int
     to: NodeId | None
     """The target of that move."""
-    because: str
+    because: Text

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.tags import tagged
@@ -34,7 +35,7 @@ class ReportQuorumAccess:
     """A node reports why it cannot use the quorum disk or the witness; empty if it can."""
 
     node: NodeId
-    trouble: str
+    trouble: Text
     paths: str = ""
     """What is wrong with its paths to a multipath quorum disk."""
 

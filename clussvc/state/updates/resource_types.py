@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
@@ -55,7 +56,7 @@ class ReportUnready:
     """A node reports which resources it could not take over now, and why. Replaces its previous report."""
 
     node: NodeId
-    resources: Mapping[ResourceId, str]
+    resources: Mapping[ResourceId, Text]
 
 
 @tagged("ReportSecondCopies")
@@ -64,4 +65,4 @@ class ReportSecondCopies:
     """A node reports the resources that are active on it outside the cluster. Replaces its previous report."""
 
     node: NodeId
-    resources: Mapping[ResourceId, str]
+    resources: Mapping[ResourceId, Text]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.tags import tagged
@@ -40,7 +41,7 @@ class SetResourceProperties:
     resource: ResourceId
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
-    because: str = ""
+    because: Text = ""
     """Who set the properties and why; empty if an administrator did."""
     expected_private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     """Compare-and-set: the update is refused unless each listed property has that value when it is applied. None means

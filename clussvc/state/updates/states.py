@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.starts import StartRecord
 from clussvc.model.states import ResourceState
@@ -17,7 +18,7 @@ class ResourceStatus:
 
     resource: ResourceId
     state: ResourceState
-    detail: str = ""
+    detail: Text = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -25,9 +26,9 @@ class ResourceFailure:
     """The failures of one resource that have not been reported yet. A restart may have fixed them already."""
 
     resource: ResourceId
-    detail: str
+    detail: Text
     """The description of the latest failure."""
-    because: str = ""
+    because: Text = ""
     """The decision of the restart policy."""
     count: int = 1
     ago_ms: int = 0

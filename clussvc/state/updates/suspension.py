@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.tags import tagged
 
@@ -13,11 +14,11 @@ class EndedSuspension:
     """One suspension of a group, which has ended in a resume or in termination."""
 
     group: GroupId
-    cause: str
+    cause: Text
     """Why the node had to release the group."""
     duration_ms: int
     """How long the group was suspended; 0 if it was terminated instead."""
-    terminated_because: str = ""
+    terminated_because: Text = ""
     """Empty if the group was resumed."""
     stall_ms: int = 0
     """How long the node had been stalled when the suspension began, for example by a pause of its machine."""
@@ -37,7 +38,7 @@ class Overlap:
     """A time in which a group may have run on the reporting node and on another one."""
 
     group: GroupId
-    cause: str
+    cause: Text
     duration_ms: int
     at_most: bool = True
     """False if the start is unknown, so that the duration counts from when the node noticed."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import NodeId
 from clussvc.model.tags import tagged
 
@@ -15,7 +16,7 @@ class ReportLeaseNeed:
 
     node: NodeId
     lease_ms: int
-    because: str
+    because: Text
     """A phrase that follows the node's name."""
     shorten_at_version: int = 0
     """Also allows a shorter lease if ``voters_version`` still has this value. The coordinator sets it after a quiet
@@ -29,4 +30,4 @@ class ReportStall:
     """Add an event about a stall of a node."""
 
     node: NodeId
-    message: str
+    message: Text

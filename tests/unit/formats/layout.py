@@ -18,6 +18,8 @@ def lines_of(path, annotation):
 
 def _lines(path, kind):
     match kind:
+        case kinds.Metadata():
+            yield from _lines(path, kind.type)
         case kinds.DataclassType() | kinds.NamedTupleType() | kinds.StructType():
             yield f"{path}: record"
             for field in kind.fields:
@@ -39,6 +41,23 @@ def _lines(path, kind):
             yield from _lines(f"{path}.<item>", kind.item_type)
         case _:
             yield f"{path}: {type(kind).__name__.removesuffix('Type').lower()}"
+
+
+def optional_paths(path, kind):
+    """The paths of the fields that have a default, at any depth."""
+    match kind:
+        case kinds.DataclassType() | kinds.NamedTupleType() | kinds.StructType():
+            for field in kind.fields:
+                if not field.required:
+                    yield f"{path}.{field.name}"
+                yield from optional_paths(f"{path}.{field.name}", field.type)
+        case kinds.UnionType():
+            for member in kind.types:
+                yield from optional_paths(path, member)
+        case kinds.DictType():
+            yield from optional_paths(f"{path}.<value>", kind.value_type)
+        case kinds.CollectionType():
+            yield from optional_paths(f"{path}.<item>", kind.item_type)
 
 
 def log_lines(tag_of, level):

@@ -6,6 +6,7 @@ import typing
 from pathlib import Path
 
 import pytest
+from msgspec.inspect import type_info
 
 from clussvc.model.config import Config
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
@@ -19,7 +20,7 @@ from clussvc.model.tags import tag_of
 from clussvc.plugin.monitor_link.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from clussvc.state import format_versions
-from tests.unit.formats.layout import lines_of, log_lines
+from tests.unit.formats.layout import lines_of, log_lines, optional_paths
 
 HERE = Path(__file__).parent
 RELEASED_LEVELS = (4,)
@@ -100,7 +101,13 @@ def test_the_protocol_version_changes_with_what_is_handed_over(rewrite):
     if rewrite and PROTOCOL_VERSION not in RELEASED_PROTOCOLS:
         pinned.write_text("\n".join(today) + "\n")
 
-    assert today == pinned.read_text().splitlines(), (
+    released = pinned.read_text().splitlines()
+    # Each side ignores a field that it does not know, and uses the default of one that is missing.
+    optional = {path for cls in classes for path in optional_paths(tag_of(cls), type_info(cls))}
+    added = {path for path in optional if not any(line.startswith((f"{path}.", f"{path}:")) for line in released)}
+    prefixes = tuple(f"{path}{sign}" for path in added for sign in ".:")
+
+    assert [line for line in today if not line.startswith(prefixes)] == released, (
         "Monitors of another release would misread this. If this version was released, raise PROTOCOL_VERSION in"
         " clussvc/service/hot_restart.py. Then run this test with --rewrite."
     )

@@ -75,7 +75,6 @@ def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
     if update.key and not selected:
         return bad_argument(
             "{name} has no certificate {key}; '{command}' shows all.",
-            "certificate-not-found",
             name=update.name,
             key=update.key[:40],
             command=Suggestion("certificate list"),

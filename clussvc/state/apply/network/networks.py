@@ -118,7 +118,7 @@ def _bad_targets(config: Config, network: Network, owner: str, update: SetNetwor
                 return bad_property(
                     owner,
                     PING_TARGETS,
-                    Message("{target!r} is not an IP address", "not-ip-address", target=target[:80]),
+                    Message("{target!r} is not an IP address", target=target[:80]),
                 )
             if "%" in target:
                 return bad_property(
@@ -126,14 +126,12 @@ def _bad_targets(config: Config, network: Network, owner: str, update: SetNetwor
                     PING_TARGETS,
                     Message(
                         "{target!r} names an interface; omit it, because each node uses its own",
-                        "names-interface-omit",
                         target=target[:80],
                     ),
                 )
             if version not in versions:
                 reason = Message(
                     "{target} is an IPv{version} address, but no node has such an address on this network",
-                    "ping-target-family",
                     target=target,
                     version=version,
                 )
@@ -160,7 +158,7 @@ def _refusal_if_needed(config: Config, after: Config, network: Network) -> Repor
         if not any(position < len(node.addresses) for position in internal):
             return network_needed(
                 network.name,
-                Message("{node} has no address on any other internal network", "no-other-network", node=node.name),
+                Message("{node} has no address on any other internal network", node=node.name),
             )
     lost = connected_pairs(config) - connected_pairs(after)
     if lost:
@@ -169,7 +167,6 @@ def _refusal_if_needed(config: Config, after: Config, network: Network) -> Repor
             network.name,
             Message(
                 "{names} cannot reach each other on any other internal network",
-                "no-other-network-in-common",
                 names=Listed(names, " and "),
             ),
         )
@@ -185,7 +182,6 @@ def check_on_internal_network(config: Config, addresses: tuple[str, ...]) -> Rep
     return bad_argument(
         "A node needs an address on an internal network. The internal networks are {wanted}; give the node's addresses"
         " in the order of the networks: {networks}.",
-        "node-needs-address",
         wanted=Listed(wanted),
         networks=Listed(each.name for each in config.all_networks),
     )
@@ -220,12 +216,11 @@ def _with_failbacks(before: Config, after: Config) -> Config:
 def _bad_interfaces(node: Node, interfaces: tuple[Interface, ...]) -> Report | None:
     addresses = [(each.position, each.address) for each in interfaces]
     if addresses != list(enumerate(node.addresses)):
-        return stale(Message("{node} has changed its addresses", "changed-addresses", node=node.name))
+        return stale(Message("{node} has changed its addresses", node=node.name))
     for each in interfaces:
         if not 0 <= each.prefix <= 128 or len(each.adapter) > TEXT_LENGTH_MAX or len(each.trouble) > TEXT_LENGTH_MAX:
             return bad_argument(
                 "The interface report of {node} about {address} is out of range.",
-                "interface-report-about",
                 node=node.name,
                 address=each.address,
             )

@@ -39,7 +39,9 @@ def check_quorum(quorum: Quorum) -> Report | None:
     if quorum.generation < 0 or len(quorum.device) > DEVICE_LENGTH_MAX:
         return bad_argument("A quorum device has at most {limit} characters.", limit=DEVICE_LENGTH_MAX)
     if quorum.on_disk and not (quorum.device and _DISK.fullmatch(quorum.disk)):
-        return bad_argument("A quorum disk needs a device and the identifier stored on it.", "quorum-disk-needs")
+        return bad_argument(
+            "A quorum disk needs a device and the identifier stored on it.",
+        )
     if quorum.on_disk and quorum.max_log_kb > quorum.log_capacity_kb:
         return bad_property("the quorum", "MaxLogSize", f"the disk has room for a log of {quorum.log_capacity_kb} KB")
     return None
@@ -63,7 +65,9 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
             return quorum_cannot_become(
                 before.kind.value,
                 kind.value,
-                Message("it needs a different log, which has not been prepared", "needs-different-log"),
+                Message(
+                    "it needs a different log, which has not been prepared",
+                ),
             )
         if bad := _check_single_node(config, kind):
             return bad
@@ -73,7 +77,7 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
         return bad_property(
             "the quorum",
             "HoldMs",
-            Message("there is no disk lease in a {kind}", "no-disk-lease", kind=before.kind.value),
+            Message("there is no disk lease in a {kind}", kind=before.kind.value),
         )
     if update.hold_ms < -1:
         return bad_property("the quorum", "HoldMs", f"{update.hold_ms} is no time")
@@ -139,7 +143,6 @@ def _check_single_node(config: Config, wanted: QuorumKind) -> Report | None:
         wanted.value,
         Message(
             "a local quorum allows only one node; evict {others} first ({command})",
-            "local-quorum-allows",
             others=Listed(others),
             command=Suggestion("node evict", "NAME"),
         ),
@@ -153,13 +156,11 @@ def _refuse_with_witness(config: Config, wanted: QuorumKind) -> Report:
     """
     reason = Message(
         "it has a witness; remove that first ({command})",
-        "witness-remove-first",
         command=Suggestion("quorum unset-witness"),
     )
     if config.fencing_breaks_ties:
         reason = Message(
             "fencing breaks its ties; turn that off first ({command})",
-            "fencing-breaks-ties",
             command=Suggestion("config set", "FencingTieBreaker=0"),
         )
     return quorum_cannot_become(config.quorum.kind.value, wanted.value, reason)
@@ -181,10 +182,20 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
         return _refuse_with_witness(config, wanted.kind)
     if anew and not (wanted.replicated and wanted.kind is before.kind):
         return quorum_cannot_become(
-            before.kind.value, wanted.kind.value, Message("only a Raft log can be renewed", "only-raft-log")
+            before.kind.value,
+            wanted.kind.value,
+            Message(
+                "only a Raft log can be renewed",
+            ),
         )
     if wanted.same_log(before) and not anew:
-        return quorum_cannot_become(before.kind.value, wanted.kind.value, Message("both use the same log", "same-log"))
+        return quorum_cannot_become(
+            before.kind.value,
+            wanted.kind.value,
+            Message(
+                "both use the same log",
+            ),
+        )
     if bad := _check_single_node(config, wanted.kind) or check_quorum(wanted) or _check_majority_up(config, wanted):
         return bad
     if wanted.on_disk and config.next_node_id - 1 > NODE_NUMBER_MAX:
@@ -232,7 +243,6 @@ def _check_majority_up(config: Config, wanted: Quorum) -> Report | None:
         wanted.kind.value,
         Message(
             "{count} of {voters} voters are up, which is not a majority; start {down} first",
-            "voters-up-no-majority",
             count=len(up),
             voters=len(config.voters),
             down=down,

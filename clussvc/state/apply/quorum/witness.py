@@ -35,7 +35,7 @@ def set_witness(config: Config, update: SetWitness) -> Result:
         )
     if update.path and not _TOKEN.fullmatch(update.token):
         return bad_argument(
-            "A witness needs the token of the directory that was prepared for it.", "witness-needs-token"
+            "A witness needs the token of the directory that was prepared for it.",
         )
     if is_store != bool(update.credential) or len(update.credential) > CREDENTIAL_LENGTH_MAX:
         return bad_argument("A witness with a URL needs a credential, and a directory takes none.")
@@ -93,7 +93,11 @@ def open_witness(config: Config, update: OpenWitness) -> Result:
     if update.voters_version != config.voters_version:
         return voters_changed()
     if not config.has_arbiter or len(config.voters) % 2:
-        return stale(Message("there is no witness, or the number of votes is odd", "witness-not-needed"))
+        return stale(
+            Message(
+                "there is no witness, or the number of votes is odd",
+            )
+        )
     if config.witness_open:
         return Accepted(config=config)
     message = f"With {len(config.voters)} votes, {_arbiter(config)} may now break a tie."

@@ -55,7 +55,6 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if update.node not in nodes:
         return bad_argument(
             "The synchronous set of {resource!r} must contain the primary.",
-            "synchronous-set-contain",
             resource=resource.name,
         )
     if update.timeline or update.read_quorum:
@@ -102,7 +101,6 @@ def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result
         return stale(
             Message(
                 "{node} cannot report the status of the replicas of {reporter!r}",
-                "cannot-report-status",
                 node=config.node_name(update.node),
                 reporter=reporter.name,
             )
@@ -149,7 +147,6 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
     if not resource.in_step and not awaits_first_set and not _compares_copies(config, resource):
         return bad_argument(
             "Resource {resource!r} has never had a primary, so any node may become one.",
-            "never-had-primary",
             resource=resource.name,
         )
     group = config.groups[resource.group]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import fields
 from typing import Any
 
@@ -74,7 +75,11 @@ _BY_TYPE: dict[str, st.SearchStrategy[Any]] = {
 
 def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
     """Draw objects with every field filled. A new field of an unknown type raises, so that it cannot go untested."""
-    drawn = {each.name: _BY_TYPE[str(each.type)] for each in fields(cls) if each.name not in given}
+    drawn = {
+        each.name: _BY_TYPE[re.sub(r"\bText\b", "str", str(each.type))]
+        for each in fields(cls)
+        if each.name not in given
+    }
     return st.builds(cls, **drawn, **given)
 
 
