@@ -209,6 +209,7 @@ nav:
       - decisions/quorum-disk.md
       - decisions/change-of-quorum.md
       - decisions/migrations.md
+      - decisions/facts.md
       - decisions/groups.md
       - decisions/primary-election.md
       - decisions/databases.md

@@ -102,7 +102,7 @@ DATABASE = (
         "that of the replicated state",
         "with the replicated state",
     ),
-    ("events event_details", "EVENTS_MAX", "the oldest go"),
+    ("events event_details event_facts", "EVENTS_MAX", "the oldest go"),
     ("outage_events", "OBJECT_EVENTS_MAX for each object, and RETENTION_MS", "the oldest go when events move here"),
 )
 

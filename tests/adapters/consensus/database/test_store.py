@@ -220,6 +220,7 @@ def test_only_rows_that_changed_are_written(path: Path) -> None:
     assert sorted(set(seen)) == [
         "delete requests",
         "insert applied",
+        "insert event_facts",
         "insert events",
         "insert requests",
         "update resources",
