@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, Named
 
 from clussvc.api.support.risks import OUTAGE, Risks
 from clussvc.api.support.roles import Role
+from clussvc.api.support.row_facts import with_row_facts
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -273,11 +274,12 @@ def encoded(value: R) -> Encoded[R]:
 
 
 def plain(value: Any) -> Any:
-    """Convert a value to JSON types."""
+    """Convert a value to JSON types. The field ``facts`` of a dataclass gets the facts of its texts."""
     if isinstance(value, (list, tuple)):
         return [plain(item) for item in value]
     if isinstance(value, Mapping):
         return {key: plain(item) for key, item in value.items()}
     if is_dataclass(value):
-        return {field.name: plain(getattr(value, field.name)) for field in fields(value)}
+        row = {field.name: plain(getattr(value, field.name)) for field in fields(value)}
+        return with_row_facts(row) if "facts" in row else row
     return value.value if isinstance(value, Enum) else value

@@ -5,9 +5,10 @@ The field names are public JSON keys, and :mod:`clussvc.diagnostics.problem_code
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, unique
+from typing import Any
 
 from clussvc.model.suggestions import Action, Advice
 
@@ -79,6 +80,8 @@ class Problem:
     """The severity. It is always FAIL if the health is FAILED."""
     area: str = "health"
     """The section of a validation report."""
+    facts: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    """In JSON, the codes and the fields of ``cause`` and ``summary``, if they are facts."""
 
     def __post_init__(self) -> None:
         if self.health is Health.FAILED:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import Plain, encoded, plain
+from clussvc.api.support.row_facts import with_row_facts
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import is_excluded
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
@@ -98,7 +99,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
 
 def cluster_of(config: Config, view: LiveView) -> ClusterRow:
     """Describe the cluster as this node sees it."""
-    return {
+    row: ClusterRow = {
         "name": config.name,
         "id": config.cluster,
         "description": config.description,
@@ -122,6 +123,7 @@ def cluster_of(config: Config, view: LiveView) -> ClusterRow:
         "groups": sum(group.instance_of is None for group in config.groups.values()),
         "resources": sum(resource.instance_of is None for resource in config.resources.values()),
     }
+    return with_row_facts(row)
 
 
 _QUORUM_TYPES: Final = {
@@ -154,7 +156,7 @@ def _fencing_state(config: Config) -> str:
 def quorum_of(config: Config, view: LiveView, seen_by: dict[str, str | None]) -> QuorumStatus:
     """Describe the quorum configuration and the current votes."""
     quorum = config.quorum
-    return {
+    row: QuorumStatus = {
         "type": _quorum_type(quorum),
         "device": shown_quorum_path(config),
         "max_log_kb": quorum.max_log_kb,
@@ -180,12 +182,13 @@ def quorum_of(config: Config, view: LiveView, seen_by: dict[str, str | None]) ->
         "coordinator": config.node_name(view.coordinator) if view.coordinator is not None else None,
         "seen_by": seen_by,
     }
+    return with_row_facts(row)
 
 
 def node_of(config: Config, node: Node, view: LiveView) -> NodeRow:
     """Describe a node."""
     peer, state = view.peers.get(node.id), node_state(node, view)
-    return {
+    row: NodeRow = {
         "name": node.name,
         "id": node.id,
         "state": state.value,
@@ -202,6 +205,7 @@ def node_of(config: Config, node: Node, view: LiveView) -> NodeRow:
         "admin_port": node.admin_port,
         "silent_ms": 0 if node.id == view.node else (peer.silent_ms if peer else None),
     }
+    return with_row_facts(row)
 
 
 def node_problems(config: Config, node: Node, view: LiveView) -> list[str]:
@@ -246,7 +250,7 @@ def group_of(
     }
     if warnings:
         row["warnings"] = warnings
-    return row
+    return with_row_facts(row)
 
 
 def resource_of(config: Config, resource: Resource, view: LiveView) -> ResourceRow:
@@ -287,7 +291,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> ResourceR
     if resource.reload_failure:
         row["reload_failure"] = resource.reload_failure.summary
     _add_replication(row, config, resource)
-    return row
+    return with_row_facts(row)
 
 
 def _add_replication(row: ResourceRow, config: Config, resource: Resource) -> None:
@@ -369,7 +373,7 @@ def property_of(definition: PropertyDef, value: PropertyValue) -> PropertyRow:
 def event_of(entry: HistoryEntry) -> EventRow:
     """Describe an event with its cursor."""
     record = entry.record
-    return {
+    row: EventRow = {
         "cursor": entry.cursor,
         "at_ms": entry.at_ms,
         "event_id": record.event_id,
@@ -386,6 +390,7 @@ def event_of(entry: HistoryEntry) -> EventRow:
         "changes": [*map(encoded, record.changes)],
         "undoes": undone_change(record),
     }
+    return with_row_facts(row)
 
 
 def names_of(config: Config, nodes: Iterable[NodeId]) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from clussvc.admin.views import dto
+from clussvc.api.support.row_facts import with_row_facts
 from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER, describe_suspension, suspension_of
 from clussvc.groups.reporting.status import has_instances, parallel_group_summary, resource_summary
 from clussvc.model.config import Config
@@ -47,13 +48,14 @@ def _with_suspension(row: GroupRow, config: Config, group: Group, view: LiveView
     """Return the row as it is shown if the answering node holds the group suspended."""
     if view is None or (suspension := suspension_of(config, group, view)) is None:
         return row
-    return row | {
+    row = row | {
         "state": SUSPENDED,
         "state_number": SUSPENDED_NUMBER,
         "node": config.node_name(view.node),
         "because": describe_suspension(suspension),
         "online": 0,
     }
+    return with_row_facts(row)
 
 
 def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId | None = None) -> ResourceRow:
@@ -67,7 +69,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId |
     shown = [dto.resource_of(config, instance, view) for instance in members]
     suspended = not view.holds_quorum and any(one["state"] == SUSPENDED for one in shown)
     number = _RESOURCE_STATES.get(status.state, ResourceState.UNKNOWN).number
-    return plain | {
+    row = plain | {
         "node": config.node_name(view.node) if suspended else status.node,
         "state": SUSPENDED if suspended else _STATE_NAMES.get(status.state, status.state.value),
         "state_number": SUSPENDED_NUMBER if suspended else number,
@@ -79,6 +81,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId |
             if on is None or config.groups[instance.group].owned == on
         ],
     }
+    return with_row_facts(row)
 
 
 _STATE_NAMES = {GroupState.PENDING: ResourceState.ONLINE_PENDING.value}

@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact, masked_fact
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group
 from clussvc.model.objects.resources import Resource
@@ -97,6 +98,8 @@ class Scope:
             return [self._rewritten(item, values, given) for item in value]
         if not isinstance(value, str):
             return value
+        if isinstance(value, Fact):
+            return masked_fact(value, lambda plain: self._rewritten(plain, values, given), MASK)
         text = values.by_value(value)
         foreign = self._foreign_mentions(text, given)
         if foreign:
@@ -135,6 +138,8 @@ def _with_instances(config: Config, groups: Collection[GroupId]) -> frozenset[Gr
 def _sentences(value: Any) -> Iterator[str]:
     if isinstance(value, str):
         yield value
+        if isinstance(value, Fact):  # Its fields may name more than its text does.
+            yield from _sentences(list(value.fields.values()))
     elif isinstance(value, Mapping):
         yield from _sentences([item for key, item in value.items() if key not in _NOT_PROSE])
     elif isinstance(value, list | tuple):

@@ -3,6 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
+from clussvc.api.results.objects import WithFacts
 from clussvc.groups.reporting.explanations import Resilience
 from clussvc.groups.reporting.what_if import WhatIf
 from clussvc.model.resources.stops import Kill
@@ -25,7 +26,7 @@ class _Votes(TypedDict):
     coordinator: str | None
 
 
-class ClusterRow(_Votes):
+class ClusterRow(_Votes, WithFacts):
     name: str
     id: str
     description: str
@@ -85,7 +86,7 @@ class Version(TypedDict):
     level_max: int
 
 
-class QuorumStatus(_Votes):
+class QuorumStatus(_Votes, WithFacts):
     type: str
     device: str
     max_log_kb: int

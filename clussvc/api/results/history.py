@@ -4,7 +4,7 @@ from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.api.results.cluster import Simulation
-from clussvc.api.results.objects import NodeReply
+from clussvc.api.results.objects import NodeReply, WithFacts
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
 from clussvc.model.outages.availability import GroupAvailability, MissingPeriod, TimelineRow
@@ -33,7 +33,7 @@ class FindingRow(TypedDict):
     cause: str
 
 
-class EventRow(TypedDict):
+class EventRow(WithFacts):
     cursor: int
     at_ms: int
     event_id: int

@@ -1,6 +1,6 @@
 """Nodes, groups, resources, resource types, networks and fence devices, and their properties."""
 
-from typing import NotRequired, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.groups.planning.rolling_restart import RestartStep
@@ -24,7 +24,19 @@ class PropertyRow(TypedDict):
     object: NotRequired[str]
 
 
-class _Stateful(TypedDict):
+class FactRow(TypedDict):
+    """What a text says. A field that quotes another fact is such an object too, with its ``text``."""
+
+    code: str
+    fields: dict[str, Any]
+
+
+class WithFacts(TypedDict):
+    facts: NotRequired[dict[str, FactRow]]
+    """The facts of the texts in this object, by their key, or by a path such as ``warnings/0``."""
+
+
+class _Stateful(WithFacts):
     name: str
     state: str
     state_number: int
