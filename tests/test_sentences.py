@@ -50,7 +50,6 @@ FOREIGN = {
 PRESENTATION = {
     # These avoid a repetition.
     "deployment/": {"possible owners"},
-    "state/audit_trail.py": {"each not in record.because"},
     "groups/planning/constraints/starts.py": {"reason in choice.because"},
     "model/messages.py": {" Nothing was changed."},
     "cluster_cli/commands/common.py": {"clussvc: "},

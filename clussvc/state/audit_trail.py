@@ -10,6 +10,8 @@ from operator import attrgetter
 from typing import Any, Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import Attributed, ByAdministrator, RequestedBy, Signed, UndoOf
+from clussvc.model.facts.changes.objects import CHANGED, PropertiesSet, ValueSet
 from clussvc.model.hot_values import replace
 from clussvc.model.index import changed_keys
 from clussvc.model.monitor_messages import PropertyValue
@@ -19,13 +21,12 @@ from clussvc.model.properties.conversion import display_value
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import MASK, masked_value
-from clussvc.model.sentences.events import with_properties_listed
 from clussvc.model.user_input.config_files import FILES, changed_lines
 from clussvc.model.user_input.programs import ENVIRONMENT
 from clussvc.state.object_values import PRIVATE, ConfigObject, values_besides_common, values_of
-from clussvc.state.result import BY_ADMINISTRATOR, event_records
+from clussvc.state.result import event_records
 from clussvc.state.secret_values import wholly_secret
-from clussvc.state.undo_marks import UNDO_EVENT, undo_cause
+from clussvc.state.undo_marks import UNDO_EVENT
 
 TEXT_LENGTH_MAX: Final = 4_000
 """Longer texts are truncated in the history."""
@@ -56,8 +57,8 @@ def with_audit_details(
     changes = tuple(value_changes(before, after))
     if changes and not records:
         # The update produced no event, but a restore must be able to find the change.
-        one = changes[0]
-        records = event_records(f"{one.kind}.changed", f"{one.object} was changed.", kind=one.kind, subject=one.object)
+        kind, name = changes[0].kind, changes[0].object
+        records = event_records(f"{kind}.changed", CHANGED[kind](object=name), kind=kind, subject=name)
     if not records:
         return ()
     first, *others = records
@@ -217,39 +218,39 @@ def _truncated(value: PropertyValue | None) -> PropertyValue | None:
 
 def _with_values(record: Record, changes: Sequence[ValueChange]) -> str:
     """Return the record's message, with the values added if it lists properties that were set."""
-    if not record.name.endswith(".properties"):
+    if not isinstance(record.message, PropertiesSet):
         return record.message
-    described = [describe_change(each) for each in changes if each.object == record.object and each.kind == record.kind]
-    return with_properties_listed(record, described) if described else record.message
+    own = (change for change in changes if change.object == record.object and change.kind == record.kind)
+    return record.message.with_fields(values=tuple(map(describe_change, own)))
 
 
-def describe_change(change: ValueChange) -> str:
+def describe_change(change: ValueChange) -> ValueSet:
     """Describe a change as it appears in the event message."""
-    name = change.name.removeprefix(PRIVATE)
-    if change.new is None:
-        return f"{name} removed (it was {_shown(change.old)})"
-    return f"{name} {'' if change.old is None else f'from {_shown(change.old)} '}to {_shown(change.new)}"
+    return ValueSet(name=change.name.removeprefix(PRIVATE), old=_shown(change.old), new=_shown(change.new))
 
 
-def _shown(value: PropertyValue | None) -> str:
-    if isinstance(value, int):
-        return str(value)
-    text = value if isinstance(value, str) else ", ".join(value or ())
-    return repr(text if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}...")
+def _shown(value: PropertyValue | None) -> int | str | None:
+    if value is None or isinstance(value, int):
+        return value
+    text = str(value) if isinstance(value, str) else ", ".join(value)
+    return text if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}..."
 
 
 def _with_author(record: Record, author: Author) -> Record:
     if author == NOBODY:
         return record
     because = record.because
-    if because in ("", BY_ADMINISTRATOR):
-        because = f"{author.who} asked for it{f': {author.why}' if author.why else ''}"
-    signature = ": ".join(each for each in (author.who, author.why) if each and each not in record.because)
-    message = f"{record.message.removesuffix('.')} ({signature})." if signature else record.message
+    if not because or isinstance(because, ByAdministrator):
+        because = RequestedBy(who=author.who, why=author.why)
+    named = Attributed.within(record.message)
+    message = record.message
+    if named is None or named.who != author.who or author.why not in ("", named.why):
+        message = Signed(event=message, who=author.who, why=author.why)
     return replace(record, author=author, because=because, message=message)
 
 
 def _as_undo(record: Record, author: Author, undone: int) -> Record:
-    who = author.who if record.name == UNDO_EVENT else f"{author.who} undid change {undone}"
-    message = f"{record.message.removesuffix('.')} ({': '.join(filter(None, (who, author.why)))})."
-    return replace(record, author=author, because=undo_cause(undone), message=message)
+    message = Signed(
+        event=record.message, who=author.who, why=author.why, undone=0 if record.name == UNDO_EVENT else undone
+    )
+    return replace(record, author=author, because=UndoOf(change=undone), message=message)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import GroupPropertiesSet
 from clussvc.model.objects.groups import Group
 from clussvc.model.records import Record
 from clussvc.model.resources.starts import MEASURED_DELAY
@@ -27,6 +28,6 @@ def adopt_defaults(config: Config, update: AdoptDefaults) -> Accepted:
     changed = [replace(group, failover_delay_s=MEASURED_DELAY) for group in groups_with_former_delay(config)]
     records: list[Record] = []
     for group in changed:
-        message = f"Properties of group {group.name} were set: FailoverDelay."
+        message = GroupPropertiesSet(object=group.name, names=("FailoverDelay",))
         records += event_records("group.properties", message, kind="group", subject=group.name)
     return Accepted(config=with_groups(config, changed), records=tuple(records))

@@ -23,6 +23,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import InstanceAdded, InstanceRemoved
+from clussvc.model.facts.groups.reasons import InstanceIsNew, InstancesRaised, InstancesReduced, IsParallel
 from clussvc.model.ids import NAME_LENGTH_MAX, GroupId, NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group, Move
@@ -174,7 +176,7 @@ def _reconcile(config: Config, parent_id: GroupId, before: Config | None) -> tup
     if parent.parallel and parent.released and (parent.move is not None or parent.halted):
         # The group was owned until now. Its pending move and halted flag no longer apply, because only instances are
         # owned.
-        parent = replace(parent, move=None, halted=False, released_because="it is a parallel group")
+        parent = replace(parent, move=None, halted=False, released_because=IsParallel())
         config = with_groups(config, [parent])
     resources = list(config.resources_of(parent_id))
     wanted = _count(config, parent, resources)
@@ -221,14 +223,14 @@ def _add(config: Config, parent: Group, present: list[Group], count: int) -> tup
             instance=number,
             persistent_state=parent.persistent_state,
             epoch=parent.epoch,
-            released_because="the instance was added",
+            released_because=InstanceIsNew(),
         )
         for number in free
     ]
     records: tuple[Record, ...] = ()
     for instance in added:
-        message = f"Instance {instance.name} of group {parent.name} was added."
-        because = f"{parent.name} should run on {len(present) + count} nodes"
+        message = InstanceAdded(group=instance.name, instance_of=parent.name)
+        because = InstancesRaised(group=parent.name, instances=len(present) + count)
         records += event_records("group.instance_added", message, kind="group", subject=instance.name, because=because)
     return with_groups(config, added), records
 
@@ -245,7 +247,7 @@ def _remove(config: Config, parent: Group, present: list[Group], count: int) -> 
             -each.instance,
         ),
     )[:count]
-    because = f"{parent.name} was reduced to {len(present) - count} instances"
+    because = InstancesReduced(group=parent.name, instances=len(present) - count)
     leaving = [
         replace(each, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because), failover=None)
         for each in chosen
@@ -259,7 +261,8 @@ def _remove(config: Config, parent: Group, present: list[Group], count: int) -> 
     records: tuple[Record, ...] = ()
     for each in chosen:
         if each.id in gone:
-            message = f"Instance {each.name} of group {parent.name} was removed."
+            node = config.node_name(each.owner) if each.owner in config.nodes else ""
+            message = InstanceRemoved(group=each.name, instance_of=parent.name, node=node)
             records += event_records(
                 "group.instance_removed", message, kind="group", subject=each.name, because=because
             )

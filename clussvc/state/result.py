@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import ByAdministrator
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.index import derive_index
@@ -27,7 +28,7 @@ from clussvc.model.reports import (
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import ResourceState
 
-BY_ADMINISTRATOR = "an administrator asked for it"
+BY_ADMINISTRATOR = ByAdministrator()
 """The default reason in the events of commands."""
 
 
@@ -55,6 +56,16 @@ def find_group(config: Config, group: GroupId) -> Group | Report:
 def find_resource(config: Config, resource: ResourceId) -> Resource | Report:
     """Return the resource, or a not-found refusal."""
     return config.resources.get(resource) or resource_not_found(resource)
+
+
+def parent_name(config: Config, group: Group) -> str:
+    """Return the name of the parallel group of an instance, or an empty string for any other group."""
+    return config.groups[group.instance_of].name if group.instance_of is not None else ""
+
+
+def instance_node(config: Config, group: Group) -> str:
+    """Return the name of an instance's owner. Empty for an instance without one, and for any other group."""
+    return config.node_name(group.owned) if group.instance_of is not None and group.owned is not None else ""
 
 
 def with_node(config: Config, node: Node) -> Config:

@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import Signed
+from clussvc.model.facts.changes.objects import PropertiesSet, ValueSet
 from clussvc.model.facts.fact import masked_fact
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Record, ValueChange
@@ -46,10 +48,22 @@ def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> R
         return _BY_PATTERN.by_pattern(text if record.author.why else redactor.by_value(text))
 
     author = replace(record.author, why=clean(record.author.why)) if record.author.why else record.author
-    message, because, hidden_changes = clean(record.message), clean(record.because), tuple(changes)
+    message = _with_values(record.message, dict(rewordings))
+    message, because, hidden_changes = clean(message), clean(record.because), tuple(changes)
     if (message, because, author, hidden_changes) == (record.message, record.because, record.author, record.changes):
         return record
     return replace(record, message=message, because=because, author=author, changes=hidden_changes)
+
+
+def _with_values(message: str, replacements: Mapping[ValueSet, ValueSet]) -> str:
+    """Return the message of an event with other values in place of these."""
+    if not replacements:
+        return message
+    if isinstance(message, Signed):
+        return message.with_fields(event=_with_values(message.event, replacements))
+    if isinstance(message, PropertiesSet):
+        return message.with_fields(values=tuple(replacements.get(value, value) for value in message.values))
+    return message
 
 
 _BY_PATTERN = Redactor()

@@ -9,17 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from clussvc.model.facts.changes.audit import undone_change
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection
-from clussvc.model.sentences.events import UNDO_CAUSE, undone_change
 
 UNDO_EVENT: Final = "cluster.undo"
 UNDOS: Final = Selection(names=(UNDO_EVENT,), newest=True)
 """Selects the events that complete an undo."""
-
-
-def undo_cause(event: int) -> str:
-    """Return the ``because`` of the events that undo the change with that number."""
-    return f"{UNDO_CAUSE}{event}"
 
 
 class Undos:

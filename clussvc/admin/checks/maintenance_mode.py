@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import StartedInMaintenance
 from clussvc.model.objects.groups import Group
 from clussvc.model.outages.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause
@@ -23,7 +24,7 @@ def online_during_maintenance(config: Config, group: Group, online: Update) -> U
         return online
     if group.parallel or isinstance(online, Batch):
         return online
-    because = "an administrator brought it online in maintenance mode"
+    because = StartedInMaintenance()
     return Batch(
         updates=(online, MoveGroup(group=group.id, to=None, cause=MoveCause.ADMIN, because=because)), whole=True
     )

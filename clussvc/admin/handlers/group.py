@@ -36,6 +36,7 @@ from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps, restart_steps_of
+from clussvc.model.facts.groups.reasons import MovedBy
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
 from clussvc.model.objects.groups import Group
@@ -143,7 +144,7 @@ class GroupHandler(Handler):
         if target is not None and target == group.owned and group.move is None:
             self.notes.append(f"{group.name} is already on {self.config.node_name(target)}, so nothing was changed.")
             self.notes += failback_despite_request(self.config, group)
-        because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
+        because = MovedBy(who=self.caller.who, why=self.reason)
         return updates.MoveGroup(group=group.id, to=target, cause=MoveCause.ADMIN, because=because)
 
     @makes(api.group.online)

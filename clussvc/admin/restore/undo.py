@@ -16,6 +16,7 @@ from clussvc.admin.document.layout import WISH
 from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import UndoOf
 from clussvc.model.messages import Listed, Message
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -23,7 +24,6 @@ from clussvc.model.properties.common import find_property
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
-from clussvc.model.sentences.events import is_undo
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.win32 import Win32
 from clussvc.state.audit_trail import TEXT_LENGTH_MAX
@@ -113,7 +113,7 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
         problem = f"This node's event history has no change by {who}."
     elif change is None:
         problem = f"The last command of {who} is not one that can be undone: {events[0].record.message}"
-    elif is_undo(change.record):
+    elif UndoOf.occurs_in(change.record.because):
         problem = f"The last command of {who} was an undo (event {change.cursor})."
     else:
         return change.cursor

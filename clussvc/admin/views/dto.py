@@ -20,6 +20,7 @@ from clussvc.groups.switchover import last_reports, open_comparison
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.changes.audit import undone_change
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
@@ -35,7 +36,6 @@ from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.sentences.details import STOPPING
-from clussvc.model.sentences.events import undone_change
 from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase

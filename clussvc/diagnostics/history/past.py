@@ -15,6 +15,7 @@ from clussvc.diagnostics.history.causes import Suspect, configured_name, likely_
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.diagnostics.history.outages import Outage
 from clussvc.diagnostics.history.replay import GroupHistory
+from clussvc.model.facts.changes.audit import undone_change
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS
 from clussvc.model.properties.common import find_property
@@ -24,7 +25,6 @@ from clussvc.model.sentences.events import (
     delay_of,
     is_own_refusal,
     refusal_summary,
-    undone_change,
     with_stall_explained,
     without_process_ids,
     without_times,

@@ -17,6 +17,7 @@ from typing import Final
 from clussvc.diagnostics.history import states
 from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
 from clussvc.diagnostics.history.outages import NETWORK, Outage
+from clussvc.model.facts.changes.audit import undone_change
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.outages.retention import STATE, TRIMMED
@@ -32,7 +33,6 @@ from clussvc.model.sentences.events import (
     is_unlocated,
     reported_late_ms,
     silences_in,
-    undone_change,
 )
 from clussvc.model.sentences.resource_events import DELETED, MOVED, affected_resources, is_online_unwanted
 

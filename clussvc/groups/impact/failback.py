@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.failover_policy import better_owners, failback_is_pending
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import FailingBack
 from clussvc.model.objects.groups import Group
-from clussvc.model.sentences.reasons import failback_reason
 from clussvc.model.sites import preferred_nodes
 from clussvc.model.suggestions import command
 
@@ -22,7 +22,8 @@ def failback_cautions(before: Config, after: Config) -> Iterator[Caution]:
         node = after.node_name(group.owned)
         is_new_policy = not former.auto_failback or preferred_nodes(before, former) != preferred_nodes(after, group)
         if group.owned != former.owned:
-            if because := failback_reason(group.placed_because):
+            if isinstance(group.placed_because, FailingBack):
+                because = group.placed_because.because
                 yield Caution(code="failback", text=f"Group {group.name} would fail back to {node}: {because}.")
         elif is_new_policy and (outlook := _outlook(after, group)):
             if preferred_nodes(after, group) and not group.moved_by_hand and not failback_is_pending(group):

@@ -27,10 +27,10 @@ from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, STABLE_MS, f
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import FailingBack
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group, failback_window_open, failovers_in_period
 from clussvc.model.objects.resources import Resource
-from clussvc.model.sentences.reasons import FAILBACK_PREFIX
 from clussvc.model.sites import nodes_preferred_to, preferred_site_of
 from clussvc.model.states import MoveCause, ResourceState, StartWait
 from clussvc.model.user_input.time_zones import find_zone
@@ -219,4 +219,4 @@ def scheduled_failback(
     if uptime is not None and uptime.silent:
         because = f"failback to {config.node_name(node)} waits, because its heartbeats are missing"
         return Failback(node=node, because=because, opens_ms=now_ms + SILENT_RETRY_MS)
-    return Failback(node=node, because=f"{FAILBACK_PREFIX}{better}")
+    return Failback(node=node, because=FailingBack(because=better))

@@ -83,5 +83,9 @@ def with_texts_read(value: T) -> T:
 
 def read_event(record: Record) -> Record:
     """Return an event that 0.5.0 or an earlier release has stored, with the facts that its sentences tell."""
+    return record if isinstance(record.message, Fact) else groups.read_signed(record, _read_unsigned)
+
+
+def _read_unsigned(record: Record) -> Record:
     read = _EVENTS.get(record.name)
     return read(record, read_text) if read else record

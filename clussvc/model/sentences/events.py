@@ -178,19 +178,6 @@ def nodes_of_request(record: Record) -> str:
 
 # --- Changes by administrators ----------------------------------------------------------------------------------------
 
-UNDO_CAUSE: Final = "undo of change "
-
-
-def is_undo(record: Record) -> bool:
-    """Return whether the event's cause or its author's reason marks it as part of an undo."""
-    return bool(undone_change(record)) or record.author.why.startswith(UNDO_CAUSE)
-
-
-def undone_change(record: Record) -> int:
-    """Return the number of the change that this event undid, or 0 if it is not part of an undo."""
-    match = re.fullmatch(rf"{UNDO_CAUSE}(\d+)", record.because) if record.author.who else None
-    return int(match[1]) if match else 0
-
 
 def former_names(record: Record) -> list[str]:
     """Return the name before a rename. An old event, or one without an author, has it only in its message."""
@@ -198,12 +185,6 @@ def former_names(record: Record) -> list[str]:
     return re.findall(
         rf"^The {record.kind} (.*?) was renamed to {re.escape(record.object)}{signature}\.$", record.message
     )
-
-
-def with_properties_listed(record: Record, properties: list[str]) -> str:
-    """Return the message of an event about properties, with these in place of the bare names."""
-    head = record.message.partition(" were set: ")[0]
-    return f"{head} were set: {', '.join(properties)}."
 
 
 def ends_maintenance(record: Record) -> bool:

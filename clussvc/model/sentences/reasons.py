@@ -6,13 +6,7 @@ from typing import Final
 
 from clussvc.model.view import TIE_REMEDY
 
-FAILBACK_PREFIX: Final = "failback: "
 EXCLUDED: Final = "it was excluded, because "
-
-
-def failback_reason(placed_because: str) -> str:
-    """Return why a group failed back, or an empty string if it was placed for another reason."""
-    return placed_because.removeprefix(FAILBACK_PREFIX) if placed_because.startswith(FAILBACK_PREFIX) else ""
 
 
 def was_excluded(down_because: str) -> bool:

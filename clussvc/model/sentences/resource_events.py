@@ -6,7 +6,6 @@ As in :mod:`clussvc.model.sentences.events`, a writer must keep the words that a
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
 from typing import Final
 
 from clussvc.model.records import Record
@@ -42,12 +41,6 @@ def affected_resources(record: Record) -> set[str]:
 def is_online_unwanted(record: Record) -> bool:
     """Return whether a group came online only because its owner had not yet acted on a request to stop."""
     return UNWANTED in record.because
-
-
-def except_for(instances: Iterable[str]) -> str:
-    """Return the words that exclude these instances from a request to start, or an empty string for none."""
-    numbers = ", ".join(f"#{name.rpartition('#')[2]}" for name in instances)
-    return f", except for {numbers}" if numbers else ""
 
 
 def excepted_instances(record: Record) -> list[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.resources import CheckpointsSet
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.objects.resources import Checkpoint
@@ -60,13 +61,10 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
         )
     if checkpoints == config.checkpoints:
         return Accepted(config=config)
-    changes = [
-        f"{', '.join(paths)} {what}" for paths, what in ((update.add, "added"), (update.remove, "removed")) if paths
-    ]
-    message = f"Checkpoints of resource {resource.name} were changed: {'; '.join(changes)}."
+    message = CheckpointsSet(resource=resource.name, added=update.add, removed=update.remove)
     return Accepted(
         config=replace(config, checkpoints=checkpoints),
-        records=event_records("resource.checkpoints", message[:1_000], kind="resource", subject=resource.name),
+        records=event_records("resource.checkpoints", message, kind="resource", subject=resource.name),
     )
 
 

@@ -8,6 +8,10 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.audit import ChangeUndone
+from clussvc.model.facts.changes.cluster import ClusterFormed, JoinTokenCreated, LevelRaised
+from clussvc.model.facts.changes.objects import RENAMED, ClusterPropertiesSet
+from clussvc.model.facts.groups.reasons import ClusterIsNew
 from clussvc.model.ids import ClusterId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.messages import Listed, Message
@@ -118,7 +122,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
     group = Group(
         id=update.group,
         name=DEFAULT_GROUP_NAME,
-        released_because="the cluster was created",
+        released_because=ClusterIsNew(),
         failover_delay_s=MEASURED_DELAY,
     )
     config = Config(
@@ -136,7 +140,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
         groups={group.id: group},
         level=update.level,
     )
-    message = f"Cluster {update.name} was created on node {update.node_name}."
+    message = ClusterFormed(cluster=update.name, node=update.node_name)
     return Accepted(
         config=with_types(config, update.types),
         records=event_records(
@@ -149,7 +153,7 @@ def set_level(config: Config, update: SetLevel) -> Result:
     """Raise the functional level. This cannot be undone, because older releases cannot read the new formats."""
     if not config.level < update.level <= LEVEL_MAX:
         return stale(f"the cluster is at level {config.level}")
-    message = f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer join it."
+    message = LevelRaised(cluster=config.name, level=update.level)
     raised = with_types(replace(config, level=update.level), update.types)
     records = event_records("cluster.level", message, kind="cluster", subject=config.name)
     if not config.level < ADOPTED_LEVEL <= update.level:
@@ -190,8 +194,7 @@ def set_cluster_properties(config: Config, update: SetClusterProperties, at_ms: 
         changed = replace(changed, patch_scheduled_ms=at_ms)
     if "preferred_site" in common:
         changed = with_moves_to_new_site(config, changed, changed.groups)
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of cluster {config.name} were set: {names}."
+    message = ClusterPropertiesSet(object=config.name, names=(*update.common, *update.private))
     return Accepted(
         config=changed, records=event_records("cluster.properties", message, kind="cluster", subject=config.name)
     )
@@ -221,8 +224,7 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
         expires_ms=update.expires_ms,
         node_name=update.node_name,
     )
-    audience = f"node {update.node_name}" if update.node_name else "any node"
-    message = f"A single-use join token was created for {audience}."
+    message = JoinTokenCreated(node=update.node_name)
     return Accepted(
         config=replace(config, tokens=tokens),
         records=event_records("cluster.token", message, kind="cluster", subject=config.name),
@@ -266,7 +268,7 @@ def rename(config: Config, update: Rename) -> Result:
 
 
 def _renamed(config: Config, kind: str, old: str, new: str) -> Accepted:
-    message = f"The {kind} {old} was renamed to {new}."
+    message = RENAMED[kind](kind=kind, old=old, new=new)
     return Accepted(config=config, records=event_records(f"{kind}.renamed", message, kind=kind, subject=new))
 
 
@@ -298,5 +300,5 @@ _FINDERS: Final[Mapping[str, Callable[[Config, str], Node | Group | Resource | N
 
 def record_undo(config: Config, update: RecordUndo) -> Result:
     """Add the event of a completed undo. The configuration is changed by the other updates of the batch."""
-    events = event_records(UNDO_EVENT, f"Change {update.event} was undone.", kind="cluster", subject=config.name)
+    events = event_records(UNDO_EVENT, ChangeUndone(change=update.event), kind="cluster", subject=config.name)
     return Accepted(config=config, records=() if update.partial else events)

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import GroupStopping
 from clussvc.model.ids import GroupId
 from clussvc.model.index import changed_keys, index_of
 from clussvc.model.objects.groups import Group, Move
@@ -23,7 +24,7 @@ from clussvc.state.constraints.availability import Availability, essential_resou
 from clussvc.state.constraints.capacity import Usage, demand, needs_permission
 from clussvc.state.constraints.dependencies import KINDS, colocated_dependents, dependents, is_wanted
 from clussvc.state.instances import with_replica_groups
-from clussvc.state.result import Accepted, Result, event_records, find_group, with_groups
+from clussvc.state.result import Accepted, Result, event_records, find_group, parent_name, with_groups
 from clussvc.state.updates import (
     AllowStart,
     CreateResource,
@@ -214,7 +215,7 @@ def stopping_event(config: Config, group: Group, reason: str, *, planned: bool =
     node = config.node_name(group.owned)
     return event_records(
         "group.stopping",
-        f"Group {group.name} is stopping on {node}: {reason}.",
+        GroupStopping(group=group.name, instance_of=parent_name(config, group), node=node, because=reason),
         kind="group",
         subject=group.name,
         because=reason,

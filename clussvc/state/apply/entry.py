@@ -16,6 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.cluster import EventLimit, MoreEvents
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MIN
@@ -156,10 +157,10 @@ def bounded_records(records: list[Record]) -> tuple[Record, ...]:
         *kept,
         Record(
             name="cluster.more",
-            message=f"{count} more events occurred in the same update.",
+            message=MoreEvents(omitted=count),
             kind="cluster",
             object="",
-            because=f"one update records at most {RECORDS_PER_ENTRY_MAX} events",
+            because=EventLimit(limit=RECORDS_PER_ENTRY_MAX),
         ),
     )
 

@@ -6,6 +6,7 @@ import re
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import FenceDevicePropertiesSet
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.fence_devices import FenceDevice
@@ -83,8 +84,7 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
     changed = _changed(device, update, level=config.level)
     if isinstance(changed, Report):
         return changed
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of fence device {device.name} were set: {names}."
+    message = FenceDevicePropertiesSet(object=device.name, names=(*update.common, *update.private))
     return Accepted(
         config=_with_possible_fence(_with_device(config, changed), device),
         records=event_records(

@@ -5,6 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import GroupPropertiesSet
+from clussvc.model.facts.groups.events import (
+    FailuresCleared,
+    GroupCreated,
+    GroupDeleted,
+    GroupWantedOffline,
+    GroupWantedOnline,
+    PreferredOwnersSet,
+)
+from clussvc.model.facts.groups.reasons import BecomingParallel, GroupIsNew, StartedForDependent, StartedOn
 from clussvc.model.hot_values import replace
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
@@ -25,7 +35,6 @@ from clussvc.model.reports import (
     object_exists,
 )
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.sentences.resource_events import except_for
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.ownership import with_pending_move, without_failures
@@ -57,6 +66,8 @@ from clussvc.state.result import (
     event_records,
     find_group,
     find_node,
+    instance_node,
+    parent_name,
     with_groups,
     with_resources,
 )
@@ -90,18 +101,18 @@ def create_group(config: Config, update: CreateGroup) -> Result:
         node = find_node(config, update.on)
         if isinstance(node, Report):
             return node
-        because = f"the group was created on {node.name}"
+        because = GroupIsNew(node=node.name)
         move = Move(to=node.id, cause=MoveCause.FIRST_PLACEMENT, because=because)
     group = Group(
         id=update.group,
         name=update.name,
         move=move,
-        released_because="the group was created",
+        released_because=GroupIsNew(),
         failover_delay_s=MEASURED_DELAY,
     )
     return Accepted(
         config=with_groups(config, [group]),
-        records=event_records("group.created", f"Group {group.name} was created.", kind="group", subject=group.name),
+        records=event_records("group.created", GroupCreated(group=group.name), kind="group", subject=group.name),
     )
 
 
@@ -123,7 +134,7 @@ def delete_group(config: Config, update: DeleteGroup) -> Result:
         return group_not_empty(group.name, held)
     return Accepted(
         config=replace(config, groups={known: other for known, other in config.groups.items() if known != group.id}),
-        records=event_records("group.deleted", f"Group {group.name} was deleted.", kind="group", subject=group.name),
+        records=event_records("group.deleted", GroupDeleted(group=group.name), kind="group", subject=group.name),
     )
 
 
@@ -163,12 +174,11 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
             return bad
         if changed.owned is not None:
             # The owner must release the group before instances are created (rule R1).
-            because = f"{group.name} is becoming a parallel group"
+            because = BecomingParallel(group=group.name)
             changed = replace(changed, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because))
     instances = config.instances_of(group.id) if "persistent_state" in common else []
     updated_instances = [replace(each, persistent_state=changed.persistent_state) for each in instances]
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of group {group.name} were set: {names}."
+    message = GroupPropertiesSet(object=group.name, names=(*update.common, *update.private))
     return Accepted(
         config=with_moves_to_new_site(config, with_groups(config, [changed, *updated_instances]), [group.id]),
         records=event_records("group.properties", message, kind="group", subject=group.name),
@@ -254,7 +264,7 @@ def set_preferred_owners(config: Config, update: SetPreferredOwners) -> Result:
         names.append(node.name)
     if len(set(update.nodes)) != len(update.nodes):
         return bad_argument("The preferred owners {names} name a node twice; name each once.", names=Listed(names))
-    message = f"Preferred owners of group {group.name} are now {', '.join(names) or 'not set'}."
+    message = PreferredOwnersSet(group=group.name, nodes=tuple(names))
     return Accepted(
         config=with_groups(config, [replace(group, preferred_owners=update.nodes)]),
         records=event_records("group.owners", message, kind="group", subject=group.name),
@@ -280,7 +290,7 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
             )
             return replace(result, message=message)
         config = result.config
-        records += tuple(replace(each, because=f"{group.name} depends on it") for each in result.records)
+        records += tuple(replace(each, because=StartedForDependent(dependent=group.name)) for each in result.records)
     result = _online_alone(config, group, update)
     return result if isinstance(result, Report) else replace(result, records=(*result.records, *records))
 
@@ -304,14 +314,14 @@ def _online_alone(config: Config, group: Group, update: OnlineGroup) -> Result:
         return bad
     wanted = replace(group, persistent_state=True, halted=False, failover=None)
     if update.to is not None and update.to != group.owned:
-        because = f"an administrator started it on {config.node_name(update.to)}"
+        because = StartedOn(node=config.node_name(update.to))
         wanted = with_pending_move(wanted, update.to, MoveCause.ADMIN, because, bring_online=True)
     resources = [
         replace(resource, persistent_state=True, online_ticket=resource.online_ticket + 1, failures=())
         for resource in enabled
     ]
-    where = f" on {config.node_name(update.to)}" if update.to is not None else ""
-    message = f"Group {group.name} was requested to come online{where}."
+    node = config.node_name(update.to) if update.to is not None else instance_node(config, group)
+    message = GroupWantedOnline(group=group.name, instance_of=parent_name(config, group), node=node)
     return Accepted(
         config=with_resources(with_groups(config, [wanted]), resources),
         records=event_records("group.wanted_online", message, kind="group", subject=group.name, event_id=1200),
@@ -340,15 +350,15 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
             refusals[instance.name] = result
     if refusals and len(refusals) == len(instances):
         return refusals[instances[0].name]
+    excepted_nodes = tuple(
+        instance_node(config, instance) or instance.name for instance in instances if instance.name in refusals
+    )
+    message = GroupWantedOnline(
+        group=group.name, instances=len(instances), excepted=tuple(refusals), excepted_nodes=excepted_nodes
+    )
     return Accepted(
         config=_with_desired_state(wanted, group, online=True),
-        records=event_records(
-            "group.wanted_online",
-            f"Group {group.name} was requested to come online on {len(instances)} nodes{except_for(refusals)}.",
-            kind="group",
-            subject=group.name,
-            event_id=1200,
-        ),
+        records=event_records("group.wanted_online", message, kind="group", subject=group.name, event_id=1200),
     )
 
 
@@ -390,7 +400,9 @@ def clear_failures(config: Config, update: ClearFailures) -> Result:
         config=with_resources(with_groups(config, map(without_failures, groups)), tried),
         records=event_records(
             "group.failures_cleared",
-            f"The fail counts of group {group.name} were reset.",
+            FailuresCleared(
+                group=group.name, instance_of=parent_name(config, group), node=instance_node(config, group)
+            ),
             kind="group",
             subject=group.name,
         ),
@@ -414,7 +426,9 @@ def offline_group(config: Config, update: OfflineGroup) -> Result:
         config=with_resources(with_groups(config, groups), resources),
         records=event_records(
             "group.wanted_offline",
-            f"Group {group.name} was requested to go offline.",
+            GroupWantedOffline(
+                group=group.name, instance_of=parent_name(config, group), node=instance_node(config, group)
+            ),
             kind="group",
             subject=group.name,
             event_id=1203,

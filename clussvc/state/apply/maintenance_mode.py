@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
-from clussvc.model.outages.maintenance_mode import describe_maintenance, maintenance_target
+from clussvc.model.facts.changes.objects import MAINTENANCE_SET, MaintenanceExpired
+from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.state.result import BY_ADMINISTRATOR, Accepted, Result, event_records
 from clussvc.state.updates import SetMaintenanceMode
 
@@ -26,13 +27,11 @@ def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:
     after, kind = replace(config, holds=holds, holds_left=left), update.key.partition("/")[0]
     if target is None or (update.left_ms and update.expired_ms):
         return Accepted(config=after)
-    description = (
-        describe_maintenance(after, update.key)
-        if until_ms
-        else f"{kind} {target.name} is no longer in maintenance mode"
+    message = MAINTENANCE_SET[kind](
+        kind=kind, object=target.name, has_ended=not until_ms, until_ms=until_ms, left_ms=left.get(update.key, 0)
     )
-    because = "the maintenance period expired" if update.expired_ms else BY_ADMINISTRATOR
+    because = MaintenanceExpired() if update.expired_ms else BY_ADMINISTRATOR
     return Accepted(
         config=after,
-        records=event_records(f"{kind}.hold", f"The {description}.", kind=kind, subject=target.name, because=because),
+        records=event_records(f"{kind}.hold", message, kind=kind, subject=target.name, because=because),
     )

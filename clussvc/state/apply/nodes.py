@@ -12,6 +12,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import NodePropertiesSet
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group, Move
@@ -531,8 +532,7 @@ def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
     changed = with_valid_limits(given)
     if isinstance(changed, Report):
         return changed
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of node {node.name} were set: {names}."
+    message = NodePropertiesSet(object=node.name, names=(*update.common, *update.private))
     return Accepted(
         config=with_node(config, changed),
         records=event_records("node.properties", message, kind="node", subject=node.name, node=node.name),

@@ -11,9 +11,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import (
+    FailoverDenied,
+    FailoverWanted,
+    GroupMoved,
+    GroupMoving,
+    GroupPlaced,
+    OwnershipReleased,
+)
+from clussvc.model.facts.groups.reasons import FailoverRefused, MoveCancelled, main_reason
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import FailoverRequest, Group, Move, failovers_in_period
+from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, group_is_moving, stale
 from clussvc.model.settings import FAILOVER_HISTORY_MAX
 from clussvc.model.sites import nodes_preferred_to
@@ -31,6 +41,7 @@ from clussvc.state.result import (
     event_records,
     find_group,
     find_resource,
+    parent_name,
     with_groups,
     with_node,
 )
@@ -45,6 +56,7 @@ from clussvc.state.updates import (
 
 DEPENDENCY_MOVES_MAX = 10
 """The number of entries that ``Group.dependency_moves`` keeps."""
+_FAILURES = (MoveCause.NODE_DOWN, MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
 
 def with_pending_move(
@@ -88,11 +100,16 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
         moving = _count_failover(moving, update.at_ms or at_ms)
     if update.cause in CONSTRAINT_CAUSES and update.to is None:
         return Accepted(config=with_groups(config, [moving]), records=stopping_event(config, group, update.because))
-    target = config.node_name(update.to) if update.to is not None else "the best possible node"
-    source = f" from {config.node_name(group.owned)}" if group.owned is not None else ""
-    message = f"Group {group.name} is moving{source} to {target}: {update.because}."
-    if update.to is None and group.owned is not None and group.id in config.nodes[group.owned].withheld:
-        message = f"Group {group.name} is stopping on {config.node_name(group.owned)}: {update.because}."
+    is_withheld = group.owned is not None and group.id in config.nodes[group.owned].withheld
+    message = GroupMoving(
+        group=group.name,
+        instance_of=parent_name(config, group),
+        source=config.node_name(group.owned) if group.owned is not None else "",
+        target=config.node_name(update.to) if update.to is not None else "",
+        because=main_reason(update.because),
+        is_failover=update.cause in _FAILURES,
+        only_stops=update.to is None and is_withheld,
+    )
     return Accepted(
         config=with_groups(config, [moving]),
         records=event_records(
@@ -101,7 +118,7 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
             kind="group",
             subject=group.name,
             because=update.because,
-            node=config.node_name(group.owned) if group.owned is not None else "",
+            node=message.source,
         ),
     )
 
@@ -120,12 +137,14 @@ def cancel_move(config: Config, update: CancelMove) -> Result:
         leaving = with_pending_move(group, None, MoveCause.OWNERS_CHANGED, update.because)
         return Accepted(config=with_groups(config, [leaving]))
     owner = config.node_name(group.owned)
-    because = f"its move was cancelled, because {update.because}"
+    because = MoveCancelled(because=update.because)
     return Accepted(
         config=with_groups(config, [replace(group, move=None, moved_by_hand=False, placed_because=because)]),
         records=event_records(
             "group.placed",
-            f"Group {group.name} stays on {owner}: {because}.",
+            GroupPlaced(
+                group=group.name, instance_of=parent_name(config, group), node=owner, because=because, stays=True
+            ),
             kind="group",
             subject=group.name,
             because=update.because,
@@ -203,22 +222,41 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     )
     if update.counts_as_failover:
         assigned = _count_failover(assigned, update.at_ms or at_ms)
-    new = config.node_name(update.to)
-    if group.owner is None or group.owner == update.to:
-        name, event_id = "group.placed", 0
-        message = f"Group {group.name} {'is now' if group.owner is None else 'stays'} on {new}: {update.because}."
-    else:
-        name, event_id = "group.moved", 1641
-        message = f"Group {group.name} moved from {config.node_name(group.owner)} to {new}: {update.because}."
     config = with_groups(config, _with_constraint_state(config, group, assigned, update.at_ms or at_ms))
     config = _without_ended_returns(config, group, assigned)
     if update.to != group.owner or not group.epoch or assigned.autonomous != group.autonomous:
         config = with_new_tenure(config, group.id)
     losses = record_losses(config, group, update.to)
-    records = event_records(
-        name, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=new
-    )
+    records = _assignment_event(config, group, update)
     return Accepted(config=all_offline(losses.config, [group.id]), records=records + losses.records)
+
+
+def _assignment_event(config: Config, group: Group, update: AssignGroup) -> tuple[Record, ...]:
+    """Return the event of an assignment. ``group`` is the group as it was before."""
+    parent = parent_name(config, group)
+    node = config.node_name(update.to)
+    because = main_reason(update.because)
+    message: GroupPlaced | GroupMoved
+    if group.owner is None:
+        message = GroupPlaced(group=group.name, instance_of=parent, node=node, because=because)
+    elif group.owner == update.to:
+        # The details say why it has not moved.
+        message = GroupPlaced(group=group.name, instance_of=parent, node=node, because=update.because, stays=True)
+    else:
+        cause = group.move.cause if group.move is not None else group.released_cause
+        source = config.node_name(group.owner)
+        message = GroupMoved(
+            group=group.name,
+            instance_of=parent,
+            source=source,
+            target=node,
+            because=because,
+            is_failover=cause in _FAILURES,
+        )
+    event_id = 1641 if isinstance(message, GroupMoved) else 0
+    return event_records(
+        message.code, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=node
+    )
 
 
 def _without_ended_returns(config: Config, before: Group, assigned: Group) -> Config:
@@ -285,7 +323,9 @@ def group_released(config: Config, update: GroupReleased) -> Result:
         config=all_offline(with_checked_target(with_groups(config, [released]), released), [group.id]),
         records=event_records(
             "group.released",
-            f"{name} gave up ownership of group {group.name}: {update.because}.",
+            OwnershipReleased(
+                group=group.name, instance_of=parent_name(config, group), node=name, because=main_reason(update.because)
+            ),
             kind="group",
             subject=group.name,
             because=update.because,
@@ -312,7 +352,12 @@ def request_failover(config: Config, update: RequestFailover, at_ms: int) -> Res
         config=with_groups(config, [replace(group, failover=request)]),
         records=event_records(
             "group.failover_wanted",
-            f"Group {group.name} requests a failover from {owner}: resource {resource.name}: {update.because}.",
+            FailoverWanted(
+                group=group.name,
+                instance_of=parent_name(config, group),
+                node=owner,
+                resource=resource.name,
+            ),
             kind="group",
             subject=group.name,
             because=update.because,
@@ -336,13 +381,19 @@ def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
             )
         )
     owner = config.node_name(group.owner)
-    suffix = " and is kept offline" if update.halt else ""
+    obstacle = update.because.obstacle if isinstance(update.because, FailoverRefused) else update.because
     used_up = len(failovers_in_period(group, at_ms)) >= group.failover_threshold
     return Accepted(
         config=with_groups(config, [replace(group, failover=None, halted=group.halted or update.halt)]),
         records=event_records(
             "group.failover_denied",
-            f"Group {group.name} stays on {owner}{suffix}: {update.because}.",
+            FailoverDenied(
+                group=group.name,
+                instance_of=parent_name(config, group),
+                node=owner,
+                because=obstacle,
+                is_halted=update.halt,
+            ),
             kind="group",
             subject=group.name,
             because=update.because,

@@ -6,6 +6,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.resources import (
+    AllOwnersSet,
+    AlternativesSet,
+    DependencyAdded,
+    DependencyRemoved,
+    PossibleOwnerAdded,
+    PossibleOwnerRemoved,
+    ResourcesMoved,
+)
+from clussvc.model.facts.groups.reasons import OwnerRuledOut
 from clussvc.model.ids import ResourceId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -78,7 +88,7 @@ def add_dependency(config: Config, update: AddDependency) -> Result:
         if runs and lower.state is not ResourceState.ONLINE:
             return dependency_not_online(upper.name)
     changed = replace(resource, depends_on=(*resource.depends_on, provider.id))
-    message = f"Resource {resource.name} now depends on {provider.name}."
+    message = DependencyAdded(resource=resource.name, provider=provider.name)
     return Accepted(
         config=with_resources(config, [changed]),
         records=event_records("resource.dependency_added", message, kind="resource", subject=resource.name),
@@ -102,7 +112,7 @@ def remove_dependency(config: Config, update: RemoveDependency) -> Result:
     changed = replace(
         resource, depends_on=tuple(each for each in resource.depends_on if each != provider.id), alternatives=left
     )
-    message = f"Resource {resource.name} no longer depends on {provider.name}."
+    message = DependencyRemoved(resource=resource.name, provider=provider.name)
     return Accepted(
         config=with_resources(config, [changed]),
         records=event_records("resource.dependency_removed", message, kind="resource", subject=resource.name),
@@ -126,7 +136,7 @@ def set_alternatives(config: Config, update: SetAlternatives) -> Result:
     offline = [each for each in resource.depends_on if config.resources[each].state is not ResourceState.ONLINE]
     if resource.state is ResourceState.ONLINE and is_blocked_by(changed, offline):
         return dependency_not_online(resource.name)
-    message = f"The dependency alternatives of resource {resource.name} were changed."
+    message = AlternativesSet(resource=resource.name)
     return Accepted(
         config=with_resources(config, [changed]),
         records=event_records("resource.alternatives", message, kind="resource", subject=resource.name),
@@ -152,7 +162,7 @@ def add_possible_owner(config: Config, update: AddPossibleOwner) -> Result:
     if resource.possible_owners is None or node.id in resource.possible_owners:
         return owner_exists(resource.name, node.name)
     changed = replace(resource, possible_owners=tuple(sorted((*resource.possible_owners, node.id))))
-    message = f"Resource {resource.name} may now run on {node.name}."
+    message = PossibleOwnerAdded(resource=resource.name, node=node.name)
     return Accepted(
         config=with_resources(config, [changed]),
         records=event_records("resource.owner_added", message, kind="resource", subject=resource.name, node=node.name),
@@ -169,7 +179,7 @@ def set_all_owners(config: Config, update: SetAllOwners) -> Result:
     owners = tuple(sorted(config.nodes)) if update.listed else None
     if owners == resource.possible_owners:
         return Accepted(config=config)
-    message = f"Resource {resource.name} may now run on all nodes, {'except' if owners else 'including'} future ones."
+    message = AllOwnersSet(resource=resource.name, includes_future=not owners)
     return Accepted(
         config=with_resources(config, [replace(resource, possible_owners=owners)]),
         records=event_records("resource.owners", message, kind="resource", subject=resource.name),
@@ -199,10 +209,10 @@ def remove_possible_owner(config: Config, update: RemovePossibleOwner) -> Result
         in_use = each.state is not ResourceState.OFFLINE or each.persistent_state
         replaced = permits_group(changed, changed.resources[resource.id], node.id)
         if group.owned == node.id and group.move is None and in_use and not replaced:
-            because = f"resource {each.name} may no longer run on {node.name}"
+            because = OwnerRuledOut(resource=each.name, node=node.name)
             moving = with_pending_move(group, None, MoveCause.OWNERS_CHANGED, because)
             changed = with_groups(changed, [moving])
-    message = f"Resource {resource.name} may no longer run on {node.name}."
+    message = PossibleOwnerRemoved(resource=resource.name, node=node.name)
     return Accepted(
         config=changed,
         records=event_records(
@@ -234,8 +244,8 @@ def move_resource(config: Config, update: MoveResource) -> Result:
     if source.failover is not None and source.failover.resource in moved:
         changed = with_groups(changed, [replace(source, failover=None)])
     changed = with_new_tenure(with_new_tenure(changed, source.id), target.id)
-    names = ", ".join(config.resources[each].name for each in moved[:12])
-    message = f"Moved from group {source.name} to group {target.name}: {names}."
+    names = tuple(config.resources[key].name for key in moved)
+    message = ResourcesMoved(resources=names, source=source.name, target=target.name)
     return Accepted(
         config=changed,
         records=event_records("resource.moved", message, kind="resource", subject=resource.name),

@@ -7,6 +7,8 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import TypePropertiesSet
+from clussvc.model.facts.changes.resources import TypeDeleted, TypeRegistered
 from clussvc.model.messages import Message
 from clussvc.model.properties.changes import common_changes, private_changes
 from clussvc.model.properties.reading import common_values
@@ -65,7 +67,8 @@ def register_type(config: Config, update: RegisterType) -> Result:
     if known is None:
         if len(config.types) >= RESOURCE_TYPES_MAX:
             return limit_reached("resource types", RESOURCE_TYPES_MAX)
-        message, registered = f"Resource type {new.name} was registered.", RegisteredType(declaration=new)
+        message = TypeRegistered(type=new.name)
+        registered = RegisteredType(declaration=new)
     elif known.declaration == new:
         return Accepted(config=config)
     else:
@@ -86,7 +89,7 @@ def register_type(config: Config, update: RegisterType) -> Result:
             return type_refused(new.name, f"it {conflict.reason}; {conflict.remedy}")
         if dropped := dropped_property_in_use(config, old, new):
             return type_refused(new.name, dropped)
-        message = f"Resource type {new.name} was updated to version {new.version}."
+        message = TypeRegistered(type=new.name, new_version=new.version)
         registered = replace(known, declaration=new)
     return Accepted(
         config=replace(config, types={**config.types, new.name.casefold(): registered}),
@@ -118,7 +121,7 @@ def delete_type(config: Config, update: DeleteType) -> Result:
     if users:
         return type_in_use(known.name, users)
     left = {name: other for name, other in config.types.items() if name != known.name.casefold()}
-    message = f"Resource type {known.name} was deleted."
+    message = TypeDeleted(type=known.name)
     return Accepted(
         config=replace(config, types=left),
         records=event_records("type.deleted", message, kind="resourcetype", subject=known.name),
@@ -142,8 +145,7 @@ def set_type_properties(config: Config, update: SetTypeProperties) -> Result:
     # A value equal to the declared one is not an override, so it follows later declarations.
     changes = {name: None if getattr(known.declaration, name) == value else value for name, value in common.items()}
     changed = replace(known, private=private, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of resource type {known.name} were set: {names}."
+    message = TypePropertiesSet(object=known.name, names=(*update.common, *update.private))
     return Accepted(
         config=replace(config, types={**config.types, known.name.casefold(): changed}),
         records=event_records("type.properties", message, kind="resourcetype", subject=known.name),

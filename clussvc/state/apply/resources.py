@@ -7,6 +7,15 @@ from dataclasses import replace
 
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import ResourcePropertiesSet
+from clussvc.model.facts.changes.resources import (
+    FailureRequested,
+    ResourceCreated,
+    ResourceDeleted,
+    ResourceWantedOffline,
+    ResourceWantedOnline,
+)
+from clussvc.model.facts.groups.reasons import HaltedGroupRetried
 from clussvc.model.messages import joined
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
@@ -25,7 +34,6 @@ from clussvc.model.reports import (
     type_not_found,
 )
 from clussvc.model.resources.resource_type import check_kinds
-from clussvc.model.sentences.resource_events import except_for
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import with_digests
@@ -63,6 +71,7 @@ from clussvc.state.result import (
     event_records,
     find_group,
     find_resource,
+    instance_node,
     with_groups,
     with_resources,
 )
@@ -116,7 +125,7 @@ def create_resource(config: Config, update: CreateResource) -> Result:
     bad = _check_online(config, group, [resource]) if resource.persistent_state else None
     if bad is not None:
         return bad
-    message = f"Resource {resource.name} of type {display_name(info.name)} was created in group {group.name}."
+    message = ResourceCreated(resource=resource.name, type=display_name(info.name), group=group.name)
     return Accepted(
         config=with_resources(config, as_unproven(config, [resource])),
         records=event_records("resource.created", message, kind="resource", subject=resource.name),
@@ -183,7 +192,7 @@ def delete_resource(config: Config, update: DeleteResource) -> Result:
     group = left.groups[resource.group]
     if group.failover is not None and group.failover.resource == resource.id:
         left = with_groups(left, [replace(group, failover=None)])
-    message = f"Resource {resource.name} was deleted from group {group.name}."
+    message = ResourceDeleted(resource=resource.name, group=group.name)
     return Accepted(
         config=left, records=event_records("resource.deleted", message, kind="resource", subject=resource.name)
     )
@@ -226,8 +235,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
         # Earlier failures happened with other property values.
         groups = [config.groups[resource.group], *config.instances_of(resource.group)]
         config = with_groups(config, [without_failures(each) for each in groups if without_failures(each) != each])
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of resource {resource.name} were set: {names}."
+    message = ResourcePropertiesSet(object=resource.name, names=(*update.common, *update.private))
     because = update.because or BY_ADMINISTRATOR
     after = with_resources(config, everywhere)
     if reconfigured and update.private:
@@ -284,12 +292,8 @@ def online_resource(config: Config, update: OnlineResource) -> Result:
         [replace(each, persistent_state=True, online_ticket=each.online_ticket + 1, failures=()) for each in wanted],
     )
     live = replace(group, persistent_state=True, halted=False, failover=None if answered else group.failover)
-    message = f"Resource {resource.name} was requested to come online{_with_others(wanted[1:], 'its dependencies')}."
-    because = (
-        f"{group.name} was kept offline after too many failovers and is being retried"
-        if group.halted
-        else BY_ADMINISTRATOR
-    )
+    message = ResourceWantedOnline(resource=resource.name, dependencies=_names(wanted[1:]))
+    because = HaltedGroupRetried(group=group.name) if group.halted else BY_ADMINISTRATOR
     return Accepted(
         config=with_groups(changed, [live]),
         records=event_records(
@@ -317,9 +321,15 @@ def _online_instances(config: Config, group: Group, resource: Resource) -> Resul
     if refusals and len(refusals) == len(instances):
         return refusals[instances[0].name]
     changed = with_resources(changed, [replace(each, persistent_state=True) for each in wanted])
-    message = (
-        f"Resource {resource.name} was requested to come online on {len(instances)} "
-        f"nodes{except_for(refusals)}{_with_others(wanted[1:], 'its dependencies')}."
+    refused = (instance for instance in instances if instance.name in refusals)
+    message = ResourceWantedOnline(
+        resource=resource.name,
+        dependencies=_names(wanted[1:]),
+        instances=len(instances),
+        excepted=tuple(refusals),
+        excepted_nodes=tuple(
+            instance_node(config, config.groups[instance.group]) or instance.name for instance in refused
+        ),
     )
     return Accepted(
         config=with_groups(changed, [replace(group, persistent_state=True)]),
@@ -349,18 +359,15 @@ def offline_resource(config: Config, update: OfflineResource) -> Result:
     own = [config.resources[each] for each in dependents_closure(graph_of(all_), (resource.id,)) if each in lost]
     unwanted = [*own, *(instance for each in own for instance in resource_instances(config, each))]
     changed = [replace(each, persistent_state=False) for each in unwanted if each.persistent_state]
-    message = f"Resource {resource.name} was requested to go offline{_with_others(own[1:], 'its dependents')}."
+    message = ResourceWantedOffline(resource=resource.name, dependents=_names(own[1:]))
     return Accepted(
         config=with_resources(config, changed),
         records=event_records("resource.wanted_offline", message, kind="resource", subject=resource.name),
     )
 
 
-def _with_others(others: list[Resource], what: str) -> str:
-    if not others:
-        return ""
-    names = ", ".join(other.name for other in others[:12])
-    return f", with {what} ({names}{', ...' if len(others) > 12 else ''})"
+def _names(resources: list[Resource]) -> tuple[str, ...]:
+    return tuple(resource.name for resource in resources)
 
 
 def fail_resource(config: Config, update: FailResource) -> Result:
@@ -374,7 +381,7 @@ def fail_resource(config: Config, update: FailResource) -> Result:
         )
     if resource.state is not ResourceState.ONLINE:
         return not_online(resource.name, resource.state.value)
-    message = f"A failure of resource {resource.name} was requested."
+    message = FailureRequested(resource=resource.name)
     return Accepted(
         config=with_resources(config, [replace(resource, fail_ticket=resource.fail_ticket + 1)]),
         records=event_records("resource.fail_asked", message, kind="resource", subject=resource.name),

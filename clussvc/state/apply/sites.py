@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.reasons import PreferredSiteChanged
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group, Move
 from clussvc.model.outages.maintenance_mode import maintenance_reason
@@ -26,7 +27,7 @@ def with_moves_to_new_site(before: Config, after: Config, groups: Iterable[Group
             continue
         nodes = nodes_in_site(after, site)
         if group.owned not in nodes and any(check_can_own(after, group, node) is None for node in nodes):
-            move = Move(to=None, cause=MoveCause.FIRST_PLACEMENT, because=f"its preferred site is now {site}")
+            move = Move(to=None, cause=MoveCause.FIRST_PLACEMENT, because=PreferredSiteChanged(site=site))
             moving.append(replace(group, move=move, moved_by_hand=False))
     return with_groups(after, moving) if moving else after
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.groups.events import GroupNeedsQuorum, InstanceRestarting
+from clussvc.model.facts.groups.reasons import QuorumNeedChanged
 from clussvc.model.index import changed_keys
 from clussvc.model.objects.groups import Group, Move
 from clussvc.model.outages.maintenance_mode import maintenance_reason
@@ -18,7 +20,7 @@ from clussvc.model.reports import Report, Severity, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.autonomy.setting import NOT_REQUIRED, obstacle, should_be_autonomous
 from clussvc.state.constraints.dependencies import is_wanted
-from clussvc.state.result import Accepted, Result, event_records, with_groups
+from clussvc.state.result import Accepted, Result, event_records, parent_name, with_groups
 from clussvc.state.updates import ReportStates, SetGroupProperties, Update
 
 
@@ -34,7 +36,7 @@ def enforce_autonomy(before: Config, result: Accepted, update: Update) -> Result
             config = with_groups(config, [replace(group, autonomous=is_autonomous)])
             records += _change_events(config, config.groups[group.id])
         for instance in _due_for_restart(config, config.groups[group.id]):
-            because = f"{group.name} {'no longer' if is_autonomous else 'now'} needs quorum"
+            because = QuorumNeedChanged(group=group.name, needs_quorum=not is_autonomous)
             move = Move(to=instance.owned, cause=MoveCause.OWNERS_CHANGED, because=because)
             config = with_groups(config, [replace(instance, move=move, failover=None)])
             records += _restart_events(config, instance, because)
@@ -85,7 +87,7 @@ def _change_events(config: Config, group: Group) -> tuple[Record, ...]:
     reason = obstacle(config, group)
     if not reason:
         return ()
-    message = f"Group {group.name} no longer runs without quorum, because {reason}."
+    message = GroupNeedsQuorum(group=group.name, because=reason)
     return event_records(
         "group.needs_quorum", message, kind="group", subject=group.name, because=reason, severity=Severity.WARNING
     )
@@ -95,5 +97,7 @@ def _restart_events(config: Config, instance: Group, because: str) -> tuple[Reco
     if not is_wanted(config, instance):
         return ()
     node = config.node_name(instance.owned)
-    message = f"Group {instance.name} is restarting on {node}: {because}."
+    message = InstanceRestarting(
+        group=instance.name, instance_of=parent_name(config, instance), node=node, because=because
+    )
     return event_records("group.restarting", message, kind="group", subject=instance.name, because=because, node=node)

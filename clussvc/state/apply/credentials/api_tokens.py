@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.cluster import ApiTokenCreated, ApiTokenRevoked
 from clussvc.model.reports import Report, credential_limit_reached, object_exists
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.win32 import Win32
@@ -20,20 +21,19 @@ def create_api_token(config: Config, update: CreateApiToken, at_ms: int) -> Resu
     token = update.token
     if any(known.name.casefold() == token.name.casefold() for known in config.api_tokens):
         return object_exists("token", token.name)
-    note = ""
+    replaced = ""
     if len(config.api_tokens) >= API_TOKENS_MAX:
         oldest = min(config.api_tokens, key=lambda known: known.expires_ms)
         # The new expiry comes from the clocks of several nodes, and so limits a proposer's clock that is far ahead.
         if oldest.expires_ms >= min(at_ms, token.expires_ms):
             return credential_limit_reached("API tokens", API_TOKENS_MAX)
         config = _without(config, oldest)
-        note = f" The expired token {oldest.name} was removed."
-    rights = token.role
+        replaced = oldest.name
     if update.groups:
         config = replace(config, token_groups={**config.token_groups, token.name: update.groups})
-        rights += " " + ", ".join(config.groups[key].name for key in update.groups if key in config.groups)
+    groups = tuple(config.groups[key].name for key in update.groups if key in config.groups)
     config = replace(config, api_tokens=(*config.api_tokens, token))
-    return _accepted(config, f"API token {token.name} ({rights}) was created.{note}")
+    return _accepted(config, ApiTokenCreated(name=token.name, role=token.role, groups=groups, replaced=replaced))
 
 
 def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
@@ -46,7 +46,7 @@ def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
             "There is no API token {token!r}; check the list of tokens.",
             token=update.name,
         )
-    return _accepted(_without(config, revoked), f"API token {revoked.name} was revoked.")
+    return _accepted(_without(config, revoked), ApiTokenRevoked(name=revoked.name))
 
 
 def _without(config: Config, removed: ApiToken) -> Config:

@@ -14,6 +14,12 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.cluster import (
+    CertificateIssued,
+    CertificateRevoked,
+    CertificatesForgotten,
+    KeysRotating,
+)
 from clussvc.model.messages import Suggestion
 from clussvc.model.objects.credentials import Certificate
 from clussvc.model.reports import Severity, bad_argument, credential_limit_reached, limit_reached
@@ -47,7 +53,7 @@ def record_certificate(config: Config, update: RecordCertificate, at_ms: int) ->
     if len(kept) >= CERTIFICATES_MAX:
         return credential_limit_reached("certificates that are neither revoked nor expired", CERTIFICATES_MAX)
     new = Certificate(name=update.name, key=update.key, role=update.role)
-    message = f"Certificate {new.key} was issued to {new.name} ({new.role})."
+    message = CertificateIssued(name=new.name, key=new.key, role=new.role)
     return _accepted(config, (*kept, new), message)
 
 
@@ -85,15 +91,14 @@ def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
         after += (Certificate(name=update.name, key="", revoked=True),)
     if len(after) > 2 * CERTIFICATES_MAX:
         return limit_reached("certificates", 2 * CERTIFICATES_MAX)
-    what = f"Certificate {update.key}" if update.key else "Every certificate"
-    return _accepted(config, after, f"{what} of {update.name} is revoked.")
+    return _accepted(config, after, CertificateRevoked(name=update.name, key=update.key))
 
 
 def rotate_keys(config: Config, update: RotateKeys) -> Result:
     """Record the start of a key rotation, once for each number."""
     if update.number <= config.key_exchanges:
         return Accepted(config=config)
-    message = f"The keys of the cluster are being rotated (rotation {update.number})."
+    message = KeysRotating(rotation=update.number)
     return _accepted(replace(config, key_exchanges=update.number), config.certificates, message)
 
 
@@ -113,10 +118,7 @@ def _accepted(config: Config, after: tuple[Certificate, ...], message: str) -> A
     remaining = {(known.name, known.key) for known in after}
     forgotten = {known.key for known in config.certificates if (known.name, known.key) not in remaining}
     if forgotten and not _requires_record(config):
-        warning = (
-            "The list of certificates is full, so revoked and expired ones are dropped from it. "
-            "Certificates that are not listed are no longer valid."
-        )
+        warning = CertificatesForgotten()
         events += event_records(
             "cluster.certificate", warning, kind="cluster", subject=config.name, severity=Severity.WARNING
         )

@@ -11,6 +11,7 @@ import ipaddress
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.changes.objects import NetworkPropertiesSet
 from clussvc.model.ids import NetworkId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
@@ -73,8 +74,7 @@ def set_network_properties(config: Config, update: SetNetworkProperties) -> Resu
         refusal = _refusal_if_needed(config, after, network)
         if refusal is not None:
             return refusal
-    names = ", ".join((*update.common, *update.private)) or "nothing"
-    message = f"Properties of network {network.name} were set: {names}."
+    message = NetworkPropertiesSet(object=network.name, names=(*update.common, *update.private))
     return Accepted(
         config=after, records=event_records("network.properties", message, kind="network", subject=network.name)
     )

@@ -9,12 +9,12 @@ from clussvc.diagnostics.history.availability import availability
 from clussvc.diagnostics.history.event_index import EventIndex
 from clussvc.diagnostics.history.past import describe_outage
 from clussvc.diagnostics.history.patterns import diagnose
+from clussvc.model.facts.changes.audit import UndoOf
 from clussvc.model.outages.node import STOPPED_EARLIER, with_times
 from clussvc.model.records import GAP, Author, HistoryEntry, Record
 from clussvc.model.reports import Severity
 from clussvc.model.sentences.resource_events import UNWANTED
 from clussvc.model.states import ResourceState
-from clussvc.state.undo_marks import undo_cause
 from tests.unit.groups.samples import BUILT_IN_TYPES
 
 RUNNING = [(1, "node.up", "A"), (1, "node.up", "B"), (10, "group.created", "WEB"), (10, "resource.online", "App")]
@@ -119,7 +119,7 @@ def test_a_move_to_a_node_that_had_already_failed_gives_the_time_of_that_failure
 
 @pytest.mark.parametrize(
     ("before", "because", "down_ms"),
-    [([], undo_cause(5), 8_000), ([], "", 0), ([(50, "group.wanted_offline", "WEB")], undo_cause(5), 0)],
+    [([], UndoOf(change=5), 8_000), ([], "", 0), ([(50, "group.wanted_offline", "WEB")], UndoOf(change=5), 0)],
     ids=["undone", "created anew", "it was offline"],
 )
 def test_the_deletion_of_a_running_group_is_an_outage_if_it_is_undone(before, because, down_ms):

@@ -1,0 +1,1 @@
+"""The events of administrators' changes, and their authors."""

@@ -1,0 +1,1 @@
+"""The events of groups, and the reasons for their placement."""
