@@ -1,0 +1,78 @@
+"""The results of readiness checks on which the cluster acts. A start can fail with the same facts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from clussvc.model.facts.fact import Fact, Text
+
+
+class SubnetMissing(Fact):
+    """The node is not in the subnet of an address, so it uses an alternative address if there is one."""
+
+    address: str
+
+
+class NoInterfaceInSubnet(SubnetMissing, code="subnet-missing"):
+    """No network interface of the node is in the subnet of the resource's address."""
+
+    host_prefix: int
+
+    def wording(self) -> str:
+        return (
+            f"no network interface has an address in the subnet of {self.address}. Give the node an address there, or"
+            " run the group on nodes that have one. Name the interface in the property Network only if that subnet is"
+            " on its segment and no node has an address in it. If a router or a load balancer delivers the address,"
+            f" use the prefix length {self.host_prefix}"
+        )
+
+
+class PrefixCoversNode(SubnetMissing, code="prefix-covers-node"):
+    """The node is outside the subnet of the resource's address, whose route would cut it off from another node."""
+
+    prefix: int
+    interface: str
+    peer: str
+    peer_address: str
+    subnet: str
+
+    def wording(self) -> str:
+        return (
+            f"{self.address}/{self.prefix} on {self.interface} would cut the node off from {self.peer} at"
+            f" {self.peer_address}, because the node is not in the subnet {self.subnet}. Run the group on nodes in"
+            " that subnet, or choose an address in a subnet in which no node has an address"
+        )
+
+
+class InUse(Fact, code="in-use"):
+    """A port, an address or a disk that the resource needs is in use. It may be the running resource that uses it."""
+
+    problem: Text
+
+    def wording(self) -> str:
+        return str(self.problem)
+
+
+class Problems(Fact, code="readiness-problems"):
+    """A readiness check has found several problems."""
+
+    problems: tuple[Text, ...]
+
+    def wording(self) -> str:
+        return "; ".join(self.problems)
+
+
+def all_of(problems: Sequence[str]) -> str:
+    """Return one text for the problems of a readiness check."""
+    return problems[0] if len(problems) == 1 else Problems(problems=tuple(problems))
+
+
+class NodeNotReady(Fact, code="not-ready-for-resource"):
+    """A node fails the readiness check of a resource."""
+
+    node: str
+    resource: str
+    problem: Text
+
+    def wording(self) -> str:
+        return f"{self.node} is not ready for {self.resource}: {self.problem.rstrip('.')}"
