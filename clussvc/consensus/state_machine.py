@@ -141,6 +141,8 @@ class ReplicatedState:
                     config=self._config,
                     refusal=applied.refusal,
                     records=applied.records,
+                    outages=applied.outages,
+                    service_changes=applied.service_changes,
                 )
             )
         return _INDEX.pack(index)

@@ -12,6 +12,7 @@ from clussvc.model.config import Config
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.monitor_messages import MonitorReport, ResourceReported
+from clussvc.model.outages.outage import Outage, ServiceChange
 from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.messages import DiskEvent
@@ -47,6 +48,9 @@ class Committed:
     config: Config
     refusal: Report | None
     records: tuple[Record, ...]
+    outages: tuple[Outage, ...] = ()
+    """The rows of the outage table that the entry adds, replaces or withdraws."""
+    service_changes: tuple[ServiceChange, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

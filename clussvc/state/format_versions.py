@@ -25,10 +25,13 @@ from clussvc.state.updates import Batch, CreateCluster, RegisterType, SetLevel, 
 
 BASE_FORMAT: Final = FORMAT_OF_LEVEL[LEVEL_MIN]
 
-NEW_UPDATES: Final[Mapping[str, int]] = {"ExpectValue": 17}
+NEW_UPDATES: Final[Mapping[str, int]] = {"ReportServing": 17, "ExpectValue": 17}
 """The format version that introduced each later update, by tag."""
 
-NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {"ClearFailures": {"overlaps": 17}}
+NEW_FIELDS: Final[Mapping[str, Mapping[str, int]]] = {
+    "ReportStates": {"ages_ms": 17},
+    "ClearFailures": {"overlaps": 17},
+}
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 
 LATER_FIELDS is the counterpart for the classes of the configuration.

@@ -384,7 +384,6 @@ class _ScenarioRunner:
             sites.await_votes(world)
         self._wait_until_idle()
         world.run_for(max(0, SCENARIO_MS_MIN - world.now_ms))
-        world.status.check_history()
 
     def _make_database(self) -> SimDatabase:
         world = self._world

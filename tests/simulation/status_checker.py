@@ -1,13 +1,9 @@
 """Status checker: compares what the status and the event history say with what really ran.
 
-It samples the monitors of all machines, and evaluates two rules:
-
-* **true status**: no node shows a resource as online or a group as healthy that does not run, or a resource as failed
-  or offline that runs. A member may be behind by the time that the cluster needs to notice and log a change. A node
-  without quorum gets no such allowance for showing something as online.
-* **true history**: at the end of a run, the outages that the history yields match the times in which each group did not
-  run, within the uncertainty that they state. A pause in which the owner keeps its lease is no outage of the group, and
-  neither is the time for which it was taken offline.
+It samples the monitors of all machines, and evaluates the rule **true status**: no node shows a resource as online or a
+group as healthy that does not run, or a resource as failed or offline that runs. A member may be behind by the time
+that the cluster needs to notice and log a change. A node without quorum gets no such allowance for showing something
+as online.
 
 Events get the true time of their proposal, because some faults set wall clocks wrong by months.
 """
@@ -19,9 +15,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.history.event_index import EventIndex
-from clussvc.diagnostics.history.losses import LOSSES
-from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.objects.groups import Group
@@ -44,7 +37,6 @@ SAMPLES_PER_STATUS = 4
 STATUS_DELAY_MS = 2_000
 UNREPORTED_MS = 10_000
 """The time for the status to become true while some node cannot report to the log."""
-HISTORY_DELAY_MS = 1_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,16 +47,11 @@ class _Sample:
     config: Config
     in_touch: frozenset[NodeId]
     """The nodes that are members, run, and have applied the whole log."""
-    reportable: bool
-    """Whether the log can learn that something runs: it has a leader and working links, and no machine runs resources
-    while its service and monitor are both stopped.
-    """
     cannot_report: frozenset[NodeId]
     """The nodes whose proposals cannot reach the log in time, because of their disk or a blocked port.
 
     That is the leader's port, or their own, which may keep them from learning who leads the log.
     """
-    paused: frozenset[NodeId]
     dead: frozenset[NodeId]
     """The nodes without a service."""
 
@@ -77,8 +64,6 @@ class StatusChecker:
         self.events: list[HistoryEntry] = []
         self._samples: list[_Sample] = []
         self._proposed_ms: dict[tuple[RequestId, int], int] = {}
-        self._start_requests_ms: list[range] = []
-        """For each request to start, the time from its arrival, by which it is dated, to its commit."""
         self._admitted_ms: dict[NodeId, int] = {}
         self.signs_of_life: dict[NodeId, OpenOutage | None] = {}
         self._next_ms: int | None = None
@@ -95,8 +80,6 @@ class StatusChecker:
         at_ms = self._proposed_ms.get((proposal.request, proposal.at_ms), self._world.now_ms)
         for record in records:
             self.events.append(HistoryEntry(cursor=len(self.events) + 1, at_ms=at_ms, record=record))
-            if record.name.endswith(".wanted_online"):
-                self._start_requests_ms.append(range(at_ms, self._world.now_ms + 1))
 
     def admitted(self, machine: Machine) -> None:
         """Note that a service has written its first sign of life as a member."""
@@ -131,8 +114,6 @@ class StatusChecker:
                     serving[each] = (*serving.get(each, ()), machine.id)
             if _counts_as_member(machine) and not machine.frozen and machine.core.index >= newest:
                 in_touch.append(machine.id)
-        unwatched = any(each.unwatched and not each.suspended for each in world.nodes.values())
-        reportable = world.leader is not None and not (unwatched or world.network.cut or world.network.closed)
         cannot_report = frozenset(
             each.id
             for each in world.nodes.values()
@@ -142,11 +123,8 @@ class StatusChecker:
             or (each.id, world.leader) in world.network.closed
             or (world.leader, each.id) in world.network.closed
         )
-        paused = frozenset(each.id for each in world.nodes.values() if each.suspended)
         dead = frozenset(each.id for each in world.nodes.values() if not each.alive)
-        self._samples.append(
-            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report, paused, dead)
-        )
+        self._samples.append(_Sample(world.now_ms, serving, world.config, frozenset(in_touch), cannot_report, dead))
         self._longest_detection_ms = max(self._longest_detection_ms, world.timing.down_after_ms())
         turn, rest = divmod(len(self._samples), SAMPLES_PER_STATUS)
         if not rest:
@@ -179,105 +157,6 @@ class StatusChecker:
             if claim := next(_false_claims(status, group, recent), ""):
                 raise Violation("true status", f"n{machine.id} shows {claim} for {delay_ms} ms")
 
-    # --- true history -------------------------------------------------------------------------------------------------
-
-    def check_history(self) -> None:
-        """Compare the outages of every group that has kept its resources with the samples."""
-        config, index = self._world.config, EventIndex(self.events)
-        changed = {each.record.object for each in self.events if each.record.name.endswith(("deleted", "removed"))}
-        changed |= {
-            each.record.object for each in self.events if each.record.name in ("resource.moved", "resource.renamed")
-        }
-        for group in config.groups.values():
-            resources = list(config.resources_of(group.id))
-            names = [each.name for each in resources]
-            if not group.parallel and changed.isdisjoint((*index.names("group", [group.name]), *names)):
-                history = index.history(group.name, names, instance=group.instance)
-                self._check_group(group, {each.id for each in resources}, history)
-                self._check_offline_periods(group, history)
-
-    def _check_group(self, group: Group, final: set[ResourceId], history: GroupHistory) -> None:
-        limit_ms = HISTORY_DELAY_MS + self._longest_detection_ms
-        wrong, since_ms = "", 0
-        excused_ms = set(self._unrecordable_ms(history))
-        excused_ms.update(self._tolerated_pause_ms(group))
-        excused_ms.update(self._unfinished_stop_ms(group, history))
-        for sample in self._samples:
-            # The group may have had further resources, which were deleted later.
-            resources = final | {each.id for each in sample.config.resources.values() if each.group == group.id}
-            running = len(resources & sample.serving.keys())
-            claim = _claim(history, sample.at_ms) if running in (0, len(resources)) else ""
-            if not running and sample.at_ms in excused_ms:
-                claim = ""
-            hosts = (node for each in resources for node in sample.serving.get(each, ()))
-            reportable = sample.reportable and sample.cannot_report.isdisjoint(hosts)
-            claim = claim if claim == ("down" if running else "online") and (reportable or not running) else ""
-            if claim != wrong:
-                wrong, since_ms = claim, sample.at_ms
-            elif wrong and sample.at_ms - since_ms > limit_ms:
-                truth = "all its resources ran" if running else "none of its resources ran"
-                raise Violation(
-                    "true history",
-                    f"group {group.name} counts as {wrong} from {since_ms} to {sample.at_ms} ms; {truth}",
-                )
-        self._world.checker.counts["outages"] += len(history.outages)
-
-    def _check_offline_periods(self, group: Group, history: GroupHistory) -> None:
-        """Check that the time for which a group was taken offline is no outage."""
-        since_ms = None
-        for sample in self._samples:
-            current = sample.config.groups.get(group.id)
-            resources = [each for each in sample.config.resources.values() if each.group == group.id]
-            is_wanted = current is None or current.persistent_state or any(e.persistent_state for e in resources)
-            counts_as_down = not is_wanted and _claim(history, sample.at_ms) == "down"
-            if not counts_as_down or any(sample.at_ms in each for each in self._start_requests_ms):
-                since_ms = None
-            elif since_ms is None:
-                since_ms = sample.at_ms
-            elif sample.at_ms - since_ms > HISTORY_DELAY_MS:
-                raise Violation(
-                    "true history",
-                    f"group {group.name} counts as down from {since_ms} to {sample.at_ms} ms; it was taken offline",
-                )
-
-    def _unrecordable_ms(self, history: GroupHistory) -> Iterator[int]:
-        """Yield the times from which an owner could not report until it was lost. Its failures are never recorded."""
-        for outage in (each for each in history.outages if each.cause.name in LOSSES):
-            for sample in (each for each in reversed(self._samples) if each.at_ms < outage.began_ms):
-                muted = (node.name for node in sample.config.nodes.values() if node.id in sample.cannot_report)
-                if outage.cause.object not in muted:
-                    break
-                yield sample.at_ms
-
-    def _unfinished_stop_ms(self, group: Group, history: GroupHistory) -> Iterator[int]:
-        """Yield the times of a stop that was still in progress when the group was taken offline. No event dates it."""
-        for offline_ms in history.switched_ms[1::2]:
-            for sample in (each for each in reversed(self._samples) if each.at_ms < offline_ms):
-                resources = (each for each in sample.config.resources.values() if each.group == group.id)
-                if not any(each.state is ResourceState.OFFLINE_PENDING for each in resources):
-                    break
-                yield sample.at_ms
-
-    def _tolerated_pause_ms(self, group: Group) -> Iterator[int]:
-        """Yield the times at which the group's owner was paused, if it then ran the group again without a new start."""
-        pause: list[_Sample] = []
-        for sample in (each for each in self._samples if group.id in each.config.groups):
-            current = sample.config.groups[group.id]
-            if current.owner in sample.paused:
-                pause.append(sample)
-                continue
-            runs = any(each.id in sample.serving for each in sample.config.resources_of(group.id))
-            if runs and current.owner in sample.in_touch:
-                yield from (each.at_ms for each in pause if _tenure(each, group) == _tenure(sample, group))
-            if not runs or current.owner in sample.in_touch:
-                pause = []
-
-
-def _tenure(sample: _Sample, group: Group) -> tuple[NodeId, int, int]:
-    """Return the group's owner, its incarnation and the group's epoch."""
-    current = sample.config.groups[group.id]
-    return current.owner, sample.config.nodes[current.owner].incarnation, current.epoch
-
 
 def _counts_as_member(machine: Machine) -> bool:
     """Return whether the node is a member. One that is handing its groups over remains one while it has quorum."""
@@ -305,17 +184,3 @@ def _false_claims(status: Assessment, group: Group, recent: list[_Sample]) -> It
         for resource in (each for each in resources if each.persistent_state):
             if not any(resource.id in each.serving for each in recent):
                 yield f"{group.name} as healthy, although {resource.name} has not run"
-
-
-def _claim(history: GroupHistory, at_ms: int) -> str:
-    """Return ``online`` or ``down`` if the history is certain of the group's state at that time."""
-    for outage in history.outages:
-        if at_ms < outage.began_ms:
-            # Both are shown as "at least". Only its own report tells how long before its last will a node had stopped.
-            if outage.onset.at_least or (outage.onset.announced and not outage.onset.reports):
-                return ""
-            break
-        if outage.ended_ms is None or at_ms < outage.ended_ms:
-            # A planned outage counts from its request, so it is an upper bound.
-            return "" if outage.onset.planned or at_ms < outage.began_ms + outage.onset.uncertainty_ms else "down"
-    return "online" if sum(each <= at_ms for each in history.switched_ms) % 2 else ""

@@ -49,8 +49,6 @@ KNOWN_SEEDS = {
     "read quorum lowered early": 1,
     "resumed after it ran elsewhere": 7,
     "status from the log alone": 4,
-    "outage begins when recorded": 4,
-    "stall is no outage": 4,
     "provider stops first": 1,
     "room is free when promised": 1,
     "manual failover is automatic": 1,

@@ -20,6 +20,7 @@ from clussvc.model.facts.changes.cluster import EventLimit, MoreEvents
 from clussvc.model.hot_values import replace
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.levels import LEVEL_MIN
+from clussvc.model.outages.outage import Outage, ServiceChange
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
 from clussvc.model.reports import Report, object_exists
 from clussvc.model.settings import RECENT_REQUESTS_MAX
@@ -68,6 +69,9 @@ class Applied:
     config: Config
     refusal: Report | None
     records: tuple[Record, ...] = ()
+    outages: tuple[Outage, ...] = ()
+    """The rows of the outage table that the entry adds, replaces or withdraws."""
+    service_changes: tuple[ServiceChange, ...] = ()
 
 
 def cluster_exists(config: Config | None) -> bool:

@@ -73,6 +73,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     updates.MoveResource: relations.move_resource,
     updates.ReportOverlaps: suspension.report_overlaps,
     updates.ReportSuspensions: suspension.report_suspensions,
+    updates.ReportServing: states.report_serving,
     updates.ReportStartTime: suspension.report_start_time,
     updates.ResourcesStable: notices.resources_stable,
     updates.SetResourceWarning: notices.set_resource_warning,

@@ -25,7 +25,7 @@ from clussvc.state.result import (
     with_state,
     without_ignored_failure,
 )
-from clussvc.state.updates import ReportStates, ResourceFailure, SetResourceWarning
+from clussvc.state.updates import ReportServing, ReportStates, ResourceFailure, SetResourceWarning
 
 LATE_MS = 1_000
 """The event of a failure includes its age if it is reported at least this late."""
@@ -68,6 +68,12 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
     affected = list(dict.fromkeys(resource.group for resource in changed.values()))
     records += _group_records(config, reported, affected, node.name, at_ms)
     return Accepted(config=reported, records=tuple(records))
+
+
+def report_serving(config: Config, update: ReportServing) -> Result:
+    """Accept the gaps of a known node. They only become outages (:mod:`clussvc.state.apply.outages.recorder`)."""
+    node = find_node(config, update.node)
+    return node if isinstance(node, Report) else Accepted(config=config)
 
 
 def _with_starts(config: Config, update: ReportStates) -> Config:

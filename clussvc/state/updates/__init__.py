@@ -141,6 +141,7 @@ from clussvc.state.updates.resources import (
     RestartResources,
     SetResourceProperties,
 )
+from clussvc.state.updates.serving import ReportServing, ServingGap
 from clussvc.state.updates.states import ReportStates, ResourceFailure, ResourceStatus
 from clussvc.state.updates.suspension import (
     EndedSuspension,
@@ -267,6 +268,7 @@ Update = (
     | FailResource
     | RestartResources
     | ReportStates
+    | ReportServing
     | ReportSuspensions
     | ReportOverlaps
     | ReportStartTime

@@ -48,3 +48,5 @@ class ReportStates:
     lines: tuple[ResourceStatus, ...]
     failures: tuple[ResourceFailure, ...] = ()
     starts: Mapping[ResourceId, StartRecord] = field(default_factory=dict)
+    ages_ms: Mapping[ResourceId, int] = field(default_factory=dict)
+    """How long before the proposal the resources of ``lines`` came online or ceased to be. It only dates outages."""

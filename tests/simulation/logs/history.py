@@ -114,6 +114,8 @@ class SimState:
                     config=entry.applied.config,
                     refusal=entry.applied.refusal,
                     records=entry.applied.records,
+                    outages=entry.applied.outages,
+                    service_changes=entry.applied.service_changes,
                 )
             )
         return _INDEX.pack(index)

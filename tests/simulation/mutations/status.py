@@ -2,17 +2,9 @@
 
 from __future__ import annotations
 
-from clussvc.core.outage import OutageTracker
 from clussvc.diagnostics import assessment
-from clussvc.diagnostics.history import losses
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
-
-_begin = OutageTracker.begin
-
-
-def _begun_late(tracker, reason, stalled_from_ms=None, *, planned=False):
-    _begin(tracker, reason, planned=planned)
 
 
 def _mutation(name, description, change, caught_as, kinds):
@@ -35,19 +27,5 @@ STATUS_MUTATIONS = (
         (assessment, "observed", lambda config, view: config),
         "true status",
         {"isolation": 1.0},
-    ),
-    _mutation(
-        "outage begins when recorded",
-        "An outage counts from its event, even if the cluster had no quorum for a long time before.",
-        (losses, "_onset", lambda *_: losses.Onset()),
-        "true history",
-        {"multiple crashes": 1.0},
-    ),
-    _mutation(
-        "stall is no outage",
-        "A paused machine counts its outage from the moment at which it wakes up.",
-        (OutageTracker, "begin", _begun_late),
-        "true history",
-        {"suspended machine": 1.0},
     ),
 )

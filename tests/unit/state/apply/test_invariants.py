@@ -111,6 +111,7 @@ from clussvc.state.updates import (
     ReportResourceEvent,
     ReportSecondCopies,
     ReportSelfFencing,
+    ReportServing,
     ReportStall,
     ReportStartTime,
     ReportStates,
@@ -129,6 +130,7 @@ from clussvc.state.updates import (
     RotateKeys,
     SaveCheckpoint,
     SaveOperation,
+    ServingGap,
     SetAllOwners,
     SetAlternatives,
     SetCheckpoints,
@@ -430,6 +432,21 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         ReportOverlaps, node=NODES, overlaps=st.tuples(st.builds(Overlap, group=GROUPS, cause=TEXTS, duration_ms=SMALL))
     ),
     st.builds(ReportStartTime, group=GROUPS, start_ms=SMALL),
+    st.builds(
+        ReportServing,
+        node=NODES,
+        incarnation=SMALL,
+        gaps=st.tuples(
+            st.builds(
+                ServingGap,
+                group=GROUPS,
+                cause=TEXTS,
+                earliest_ago_ms=SMALL,
+                latest_ago_ms=SMALL,
+                ended_ago_ms=st.none() | SMALL,
+            )
+        ),
+    ),
     st.builds(
         ReportSuspensions,
         node=NODES,

@@ -1,0 +1,49 @@
+"""What ``apply`` remembers between log entries in order to record outages (docs/decisions/outages.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.outages.outage import Outage
+
+RECENT_MAX: Final = 3
+"""How many outages and periods of one subject a late report can still correct."""
+DOUBTS_MAX: Final = 4
+IMPAIRMENTS_MAX: Final = 16
+DELETIONS_MAX: Final = 20
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Track:
+    """The recent past of one group or node."""
+
+    periods: tuple[tuple[int, int | None], ...] = ()
+    """Its latest periods in service, oldest first."""
+    outages: tuple[Outage, ...] = ()
+    """Its latest outages, oldest first. Only the last can be open."""
+    impairments: tuple[str, ...] = ()
+    """The keys of everything that keeps the open outage from ending."""
+    restored_ms: tuple[int, int] = (0, 0)
+    """The bounds of the latest end of an impairment."""
+    requested_ms: int = 0
+    """For a group: when its pending move or restart was requested."""
+    confirmed_ms: int = 0
+    """When a node last reported as a member, or when a group was assigned."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ledger:
+    """The tracks of the groups and nodes. One that is missing is derived from the configuration."""
+
+    groups: Mapping[GroupId, Track] = field(default_factory=dict)
+    nodes: Mapping[NodeId, Track] = field(default_factory=dict)
+    cluster: Outage | None = None
+    """The latest outage of the whole cluster."""
+    deletions: Mapping[str, int] = field(default_factory=dict)
+    """The latest groups that were deleted while in service, by name, each with the end of its service."""
+
+
+EMPTY_LEDGER: Final = Ledger()
