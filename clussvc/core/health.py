@@ -16,6 +16,8 @@ from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import LocalResources
 from clussvc.groups.planning.indispensable import is_indispensable
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import Withdrew
+from clussvc.model.facts.nodes.releasing import Withdrawing
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Severity
 from clussvc.model.states import HealthFault, NodePhase
@@ -165,7 +167,7 @@ class HealthSupervisor:
             ):
                 return ""
             own.mark_withdrawn(context.now_ms)
-            return f"other nodes can take over, and {self._describe_fault()}"
+            return Withdrawing(problem=self._describe_fault())
         member = context.member
         recorded_up = member is not None and member.up
         if context.phase is NodePhase.ASKING and (context.admission.has_requested or recorded_up):
@@ -202,7 +204,7 @@ class HealthSupervisor:
                 node=context.node,
                 incarnation=member.incarnation,
                 voters_version=config.voters_version,
-                because=f"it has stopped all its resources because {self._describe_fault()}",
+                because=Withdrew(problem=self._describe_fault()),
             )
             context.propose("gone", down)
 

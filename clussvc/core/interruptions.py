@@ -6,6 +6,7 @@ from typing import Final
 
 from clussvc.core.context import NodeContext
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.outages import StallTolerated
 from clussvc.model.ids import RequestId
 from clussvc.model.outages.interruptions import INTERRUPTIONS_MAX, Interruption, InterruptionKind
 from clussvc.model.states import NodePhase
@@ -28,7 +29,7 @@ class InterruptionReporter:
     def woke_up(self, late_ms: int) -> None:
         """Note a delay of the core. If it has ended the incarnation, it is reported with that outage instead."""
         if late_ms >= PAUSE_MS_MIN and self._has_served and self._context.phase is NodePhase.MEMBER:
-            self.add(InterruptionKind.TOLERATED_PAUSE, late_ms, "it was stalled, and kept its lease")
+            self.add(InterruptionKind.TOLERATED_PAUSE, late_ms, StallTolerated())
 
     def add(self, kind: InterruptionKind, duration_ms: int, because: str, *, whole_cluster: bool = False) -> None:
         """Queue an interruption that has just ended, unless enough are waiting to fill the record."""

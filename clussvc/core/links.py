@@ -12,6 +12,8 @@ from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.groups.planning.indispensable import holds_movable_group, is_indispensable
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import CannotRejoin
+from clussvc.model.facts.nodes.releasing import ReportedDown
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.states import NodePhase
@@ -220,7 +222,7 @@ class LinkSupervisor:
         context = self._context
         if self._ended is None or (context.phase, context.admission.incarnation) != (NodePhase.MEMBER, self._ended[0]):
             return ""
-        return f"the other nodes declared this node down, as {config.node_name(self._ended[1])} reports"
+        return ReportedDown(peer=config.node_name(self._ended[1]))
 
     # --- the coordinator --------------------------------------------------------------------------------------------
 
@@ -251,9 +253,8 @@ class LinkSupervisor:
         cut_off = self.cut_off.overdue(context.timing, context.now_ms) & members
         patience_ms = max(withdraw_after_ms(context.timing), context.timing.down_after_ms())
         idle = self._idle.lasting(patience_ms, context.now_ms) & members
-        self.excluded = dict.fromkeys(idle, "it cannot rejoin") | {
-            node: self._describe(config, node) for node in cut_off
-        }
+        rejoining: dict[NodeId, str] = dict.fromkeys(idle, CannotRejoin())
+        self.excluded = rejoining | {node: self._describe(config, node) for node in cut_off}
         able = {node for node in links.linked(context.node) if node in links.heard and links.heard[node].healthy}
         if healthy and self._is_quorum(able | {context.node}):
             # Otherwise nobody could take over, and what still runs there must keep running.

@@ -75,7 +75,7 @@ from clussvc.core.outage import OutageTracker
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import STATE_REPORT, LocalResources
-from clussvc.core.shutdown import STOP_REASON, StopSequence
+from clussvc.core.shutdown import StopSequence
 from clussvc.core.tie_fencing import TieFencing
 from clussvc.core.timing import TimingMonitor
 from clussvc.core.unfencing import Unfencing
@@ -84,6 +84,7 @@ from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, unsu
 from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.model import reports
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.releasing import StopWasRequested
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.outages.node import OpenOutage
 from clussvc.model.quorum import Quorum
@@ -752,7 +753,7 @@ class NodeCore:
         if admission.phase is NodePhase.MEMBER and (reason := self._stop.stand_down()):
             self._release(reason, planned=True)
         elif self._stop.abandons_admission:
-            self._release(STOP_REASON)
+            self._release(StopWasRequested())
         if not admission.active:
             self._advance_phase()
         self._stop.step()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from clussvc.core.context import NodeContext
 from clussvc.core.interruptions import InterruptionReporter
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.outages import ServiceStopped, Stalled
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.outages.interruptions import InterruptionKind
 from clussvc.model.outages.node import OpenOutage
@@ -42,7 +43,7 @@ class OutageTracker:
         self.current = OpenOutage(
             began_ms=began_ms,
             uncertainty_ms=min(context.now_ms - began_ms, context.timing.lease_ms),
-            because=reason if stalled_from_ms is None else f"it was stalled, and {reason}",
+            because=reason if stalled_from_ms is None else Stalled(effect=reason),
             planned=planned or context.admission.stop_wanted,
         )
         self._serving = {node.id: node.incarnation for node in config.nodes.values() if node.up}
@@ -65,7 +66,7 @@ class OutageTracker:
         """Watch the other nodes while this one is not a member."""
         context, member = self._context, self._context.member
         if context.phase in (NodePhase.STOPPING, NodePhase.STOPPED):
-            self.begin("its cluster service was stopped")
+            self.begin(ServiceStopped())
         self._declared_down |= member is not None and not member.up
         if self._serving is None and context.admission.open_request:
             self._serving = {each.sender: each.incarnation for each in self._members()}

@@ -10,12 +10,12 @@ from dataclasses import replace
 from clussvc.core.actions import ReleaseQuorumDisk, SeekQuorumDisk, UseQuorum, UseWitnessDecision, WatchWitness
 from clussvc.core.context import NodeContext
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.releasing import DiskHasRival, DiskOwnerSilent, DiskYielded, OwnDiskLost, VotesMissing
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
-from clussvc.model.voting.missing_votes import describe_missing_votes
 from clussvc.model.voting.witness import Witness, WitnessTie
 from clussvc.quorum.departure import rests_on_stopping_nodes, staying_nodes
 from clussvc.quorum.device_access import QuorumAccess
@@ -129,35 +129,36 @@ class QuorumState:
         """Return the reason for quorum loss. After its own stall, a node cannot tell which of the others answered."""
         disk, config = self.disk, self._context.config
         if disk is None:
-            return describe_missing_votes({}, {}) if was_stalled or config is None else self._missing_votes(config)
+            return VotesMissing() if was_stalled or config is None else self._missing_votes(config)
         if disk.yields_to is not None:
             other = config.node_name(disk.yields_to) if config else "another node"
             if disk.has_rival:
-                return f"{other} owns the quorum disk too, so the two nodes use different copies of it"
-            if self._loses_tie:
-                return f"it yields the quorum disk to {other}, whose half of the cluster is preferred in a tie"
-            return f"it yields the quorum disk to {other}, which reaches clients while this node does not"
-        if disk.lost_because:
-            return f"the quorum disk was lost: {disk.lost_because}"
-        return "quorum was lost: the owner of the quorum disk has not acknowledged this node's recent heartbeats"
+                return DiskHasRival(rival=other)
+            return DiskYielded(to=other, lost_tie=self._loses_tie)
+        return OwnDiskLost(because=disk.lost_because) if disk.lost_because else DiskOwnerSilent()
 
-    def _missing_votes(self, config: Config) -> str:
-        context, silent = self._context, {}
-        others: dict[str, list[str]] = {}
+    def _missing_votes(self, config: Config) -> VotesMissing:
+        context = self._context
+        silent, stopped, down, unacknowledging = [], [], [], []
         for node in (config.nodes[each] for each in sorted(context.voters) if each in config.nodes):
             if node.id == context.node or context.table.lease_until_ms(node.id) > context.now_ms:
                 continue
             silent_ms = context.table.silent_ms(node.id, context.now_ms)
-            if not node.up or node.stopping:
-                what = "had been stopped" if node.stopped or node.stopping else "had gone down earlier"
-                others.setdefault(what, []).append(node.name)
+            if node.stopping or (node.stopped and not node.up):
+                stopped.append(node.name)
+            elif not node.up:
+                down.append(node.name)
             elif silent_ms is not None and silent_ms >= context.timing.lease_ms // 2:
-                silent[node.name] = silent_ms
+                silent.append((node.name, silent_ms))
             else:
-                others.setdefault("had not acknowledged this node's recent heartbeats", []).append(node.name)
-        if self.witness_problem:
-            others["was unreachable"] = ["the witness"]
-        return describe_missing_votes(silent, others)
+                unacknowledging.append(node.name)
+        return VotesMissing(
+            silent_ms=tuple(silent),
+            stopped=tuple(stopped),
+            down=tuple(down),
+            unacknowledging=tuple(unacknowledging),
+            lacks_witness=bool(self.witness_problem),
+        )
 
     # --- changes of the configuration -------------------------------------------------------------------------------
 

@@ -22,6 +22,7 @@ from clussvc.groups.resources.monitor_session import MonitorSession, ResourcesRe
 from clussvc.groups.resources.property_changes import PropertyChanges
 from clussvc.groups.resources.sync_set_proposals import SyncSetProposals
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.releasing import DeadmanExpired
 from clussvc.model.ids import RequestId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -348,7 +349,7 @@ class LocalResources:
     def _deadman_fired(self, name: str) -> str:
         """Handle a monitor that terminated everything on its own. It starts nothing until the core acknowledges."""
         if self._context.admission.active:
-            return "a resource monitor's deadman timer expired"
+            return DeadmanExpired()
         self._context.actions += self.monitors.terminate_everything(
             "its deadman timer expired", self.suspended.kept, only=name
         )

@@ -19,9 +19,11 @@ from clussvc.core.resources import LocalResources
 from clussvc.groups.owner.handover import awaits_remote_stop, groups_to_stop, shutdown_reason
 from clussvc.groups.owner.state_reports import LINES_PER_REPORT_MAX
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.down import ClusterShutdown, HandedOver, HandoverAbandoned
+from clussvc.model.facts.nodes.releasing import StopWasRequested
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
-from clussvc.model.sentences.details import HANDED_OVER
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.departure import (
     can_keep_quorum,
@@ -34,8 +36,6 @@ from clussvc.quorum.departure import (
 from clussvc.quorum.membership.admission import STOP_TIMEOUT_MS
 from clussvc.state.stops import kill_record
 from clussvc.state.updates import NodeDown, ReportStops, StopNode
-
-STOP_REASON = "the service was asked to stop"
 
 TERMINATE_TIMEOUT_MS = 10_000
 """Time for terminating the remaining resources and leaving the cluster while the service stops."""
@@ -86,7 +86,7 @@ class StopSequence:
         if admission.phase is NodePhase.MEMBER:
             admission.leave(self._context.now_ms)
         elif admission.phase is not NodePhase.ASKING and self._resources.suspended:
-            self._resources.terminate_everything(STOP_REASON)
+            self._resources.terminate_everything(StopWasRequested())
         # In the remaining phases, everything is already being terminated under an existing deadline.
 
     @property
@@ -221,9 +221,9 @@ class StopSequence:
             self.finish("it no longer runs any group")
         elif member.up and (is_last or not (is_needed and context.leader.here)):
             # A follower leaves the Raft log only once it is down. The leader has its vote dropped while it is up.
-            because = "the whole cluster was shutting down" if is_last else HANDED_OVER
+            because: Fact = ClusterShutdown() if is_last else HandedOver()
             if self._gave_up:
-                because = "it terminated the groups that it could not hand over"
+                because = HandoverAbandoned()
             self._propose_down(config, because)
 
     def _extend_leaving(self, config: Config) -> None:

@@ -26,11 +26,12 @@ from dataclasses import replace
 
 from clussvc.groups.autonomy.observation import with_held_instances
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import HandedOver
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
-from clussvc.model.sentences.details import is_clean_stop, is_crash_loop
+from clussvc.model.sentences.details import is_crash_loop
 from clussvc.model.states import NodePhase, NodeState, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.state.result import with_resources
@@ -46,7 +47,7 @@ def is_current(view: LiveView) -> bool:
 
 def was_stopped(node: Node) -> bool:
     """Return whether a node is down after a clean stop. In a converted configuration, only the reason may show that."""
-    return not node.up and (node.stopped or is_clean_stop(node.down_because))
+    return not node.up and (node.stopped or isinstance(node.down_because, HandedOver))
 
 
 def node_state(node: Node, view: LiveView) -> NodeState:

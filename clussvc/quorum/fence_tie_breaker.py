@@ -19,6 +19,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.fencing import ConfirmedDownInTie, PoweredOffInTie
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.states import NodePhase
@@ -278,10 +279,10 @@ class FenceTieBreaker:
             return "its service was stopped"
         if opening.confirmed:
             opening.peer_is_off = True
-            return "an administrator confirmed that it is down"
+            return ConfirmedDownInTie()
         if opening.off_ms is not None and self._stays_silent(opening, opening.off_ms, table, config, now_ms):
             opening.peer_is_off = True
-            return f"fence device {opening.device} powered it off to break a tie"
+            return PoweredOffInTie(device=opening.device)
         return ""
 
     def _stays_silent(self, opening: _Opening, off_ms: int, table: HeartbeatTable, config: Config, now_ms: int) -> bool:

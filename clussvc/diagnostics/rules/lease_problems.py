@@ -20,7 +20,6 @@ from clussvc.model.outages.interruptions import (
 )
 from clussvc.model.problems import Health, Problem
 from clussvc.model.security.secrets import masked_text
-from clussvc.model.sentences.events import with_stall_explained
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.suggestions import advice
 
@@ -105,7 +104,7 @@ def unstable_quorum(snapshot: Snapshot) -> Iterator[Problem]:
 
 
 def _describe_last(last: Interruption) -> str:
-    because = masked_text(with_stall_explained(last.because))
+    because = masked_text(last.because)
     return f"last for {format_duration(last.duration_ms)} at {format_time(last.began_ms)}, when {because}"
 
 

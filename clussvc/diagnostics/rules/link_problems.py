@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import Excluded
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.problems import Health, Level, Problem
-from clussvc.model.sentences.reasons import was_excluded
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LiveView
 from clussvc.quorum.membership.links.description import (
@@ -105,7 +105,7 @@ def is_excluded(node: Node, view: LiveView) -> bool:
     """Return whether a node is running, but is kept out of the cluster because of its links."""
     if node.up or node.joining or node.id not in view.running or node.id in view.disks.faults:
         return False
-    return was_excluded(node.down_because) or any(node.id in fault.link for fault in view.links)
+    return Excluded.occurs_in(node.down_because) or any(node.id in fault.link for fault in view.links)
 
 
 def running_outside(node: Node, view: LiveView) -> tuple[str, str] | None:

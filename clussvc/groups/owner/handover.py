@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.releasing import QuorumEnds
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.states import MoveCause, ResourceState
@@ -23,8 +24,7 @@ def groups_to_stop(config: Config) -> Iterator[Group]:
 
 def shutdown_reason(config: Config) -> str:
     """Describe why the nodes that were not asked to stop take part in a shutdown."""
-    stopping = ", ".join(node.name for node in config.nodes.values() if node.stopping)
-    return f"quorum ends with the stop of {stopping}"
+    return QuorumEnds(stopping=tuple(node.name for node in config.nodes.values() if node.stopping))
 
 
 def shutdown_moves(config: Config) -> Iterator[MoveGroup]:

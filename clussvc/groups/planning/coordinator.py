@@ -18,6 +18,7 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.planning.start_timeout import move_unstarted
 from clussvc.groups.stability import expired_series, next_review_ms
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import DownWhileUnhealthy
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import GroupId, NodeId, RequestId
 from clussvc.model.states import HealthFault
@@ -132,7 +133,7 @@ def _with_health_fault(down: NodeDown, table: HeartbeatTable, unfit: Mapping[Nod
     heartbeat = table.last(down.node)
     if heartbeat is None or heartbeat.fault is HealthFault.NONE or down.node not in unfit:
         return down
-    return replace(down, because=f"{unfit[down.node]}; {down.because}")
+    return replace(down, because=DownWhileUnhealthy(problem=unfit[down.node], because=down.because))
 
 
 def _config_after(config: Config, updates: list[Update], node: NodeId, wall_ms: int) -> Config:

@@ -23,6 +23,7 @@ from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.groups.resources.restart_policy import RestartVerdict, decide
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import HandedOver
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.messages import bare_reason
 from clussvc.model.objects.groups import Group
@@ -30,7 +31,6 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL
-from clussvc.model.sentences.details import HANDED_OVER
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.membership.regroup import next_eviction
 from clussvc.quorum.recovery.outage import ExpectedOutage
@@ -377,7 +377,7 @@ def _finish_stops(simulation: _Simulation, unreachable: frozenset[NodeId]) -> No
     """Take down the nodes that were asked to stop, whether by this change or by an earlier one."""
     stopping = [node for node in simulation.config.nodes.values() if node.stopping]
     for node in stopping:
-        version, because = simulation.config.voters_version, HANDED_OVER
+        version, because = simulation.config.voters_version, HandedOver()
         simulation.do(
             NodeDown(node=node.id, incarnation=node.incarnation, voters_version=version, because=because, stopped=True)
         )

@@ -32,6 +32,7 @@ from clussvc.groups.resources.monitor_pool import (
 )
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.releasing import MonitorLeaseExpired
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import ResourceId
 from clussvc.model.index import changed_keys, index_of
@@ -335,9 +336,8 @@ class MonitorSession:
     def expiry_reason(self, name: str, config: Config | None) -> str:
         """Explain why a monitor's lease expired. A crashed monitor could not receive the extension."""
         monitor = self._pool.get(name)
-        if monitor is not None and not monitor.started:
-            return f"{describe_monitor(name, config)} exited, and the next one did not start before its lease expired"
-        return f"the service did not extend the lease of {describe_monitor(name, config)} in time"
+        has_exited = monitor is not None and not monitor.started
+        return MonitorLeaseExpired(monitor=describe_monitor(name, config), has_exited=has_exited)
 
     # --- Commands to monitors -----------------------------------------------------------------------------------------
 

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.model.facts.nodes.releasing import DeclaredDown, Evicted
 from clussvc.model.objects.nodes import Node
 from clussvc.model.sentences.details import STOPPING
 from clussvc.model.states import NodePhase
@@ -181,10 +182,10 @@ class Admission:
         if self.phase is not NodePhase.MEMBER:
             return ""
         if member is None:
-            return "this node was evicted"
+            return Evicted()
         if member.up and member.incarnation == self.incarnation:
             return ""
-        return f"the other nodes declared this node down ({member.down_because or 'it has joined again since'})"
+        return DeclaredDown(because=member.down_because)
 
     def released(self, reason: str, until_ms: int) -> None:
         """End the incarnation. All resources must be suspended or terminated by ``until_ms``."""

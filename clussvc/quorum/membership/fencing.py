@@ -33,6 +33,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import NotAdmitted
+from clussvc.model.facts.nodes.fencing import CleanupStuck, PoweredOff, ResourcesNotTerminated, UnreachableBeforeFence
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.nodes import Node
@@ -42,11 +44,11 @@ from clussvc.quorum.membership.failure_quorum import FailureQuorum
 from clussvc.quorum.membership.heartbeat import HeartbeatTable
 from clussvc.quorum.membership.regroup import (
     RESTART_GRACE_MS,
-    doubt_about_onset,
     last_will_received,
     observed_silence_ms,
     requests_readmission,
     waiting_ms,
+    was_serving,
 )
 from clussvc.quorum.recovery.fencing import patience_ms
 from clussvc.state.nodes.fence_levels import disabled_devices, fence_levels, is_fenced_when_lost
@@ -291,7 +293,7 @@ class FenceCoordinator:
             if member is None:
                 continue
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
-                because = f"fence device {attempt.device} powered it off because {attempt.reason}"
+                because = PoweredOff(device=attempt.device, because=attempt.reason)
                 fenced = replace(member, incarnation=attempt.incarnation)
                 found.append(fenced_update(fenced, because, attempt.off_ms - attempt.ordered_ms))
             elif attempt.reported_failure not in ("", member.fence_failure) and _may_run(member):
@@ -344,18 +346,22 @@ class FenceCoordinator:
             silence = False
         silence_ms = observed_silence_ms(config, table, member, self._failure_quorum, now_ms) if silence else 0
         if silence_ms > timing.lease_ms and silence_ms >= patience_ms(config, member.id):
-            who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
-            return f"{who} had received no heartbeat from it for {silence_ms} ms{doubt_about_onset(table, member)}"
+            return UnreachableBeforeFence(
+                node=member.name,
+                silent_ms=silence_ms,
+                by_disk_owner=config.quorum.on_disk,
+                may_have_begun_earlier=not was_serving(table, member),
+            )
         silent_ms = table.silent_ms(member.id, now_ms)
         if silent_ms is None or silent_ms > timing.lease_ms:
             return ""
         if member.id in self._releasing:
             stuck_ms = now_ms - self._releasing[member.id][1]
             if stuck_ms > timing.release_budget_ms + RELEASE_GRACE_MS:
-                return f"it had not terminated its resources after {stuck_ms} ms"
+                return ResourcesNotTerminated(silent_ms=stuck_ms)
         waits_ms = waiting_ms(table, member, now_ms)
         if waits_ms >= RESTART_GRACE_MS and not runs_nothing(config, table, member, now_ms):
-            return f"its service had not cleaned up {waits_ms} ms after its start"
+            return CleanupStuck(silent_ms=waits_ms)
         return ""
 
     def _verify(self, table: HeartbeatTable, member: Node, attempt: _Attempt) -> None:
@@ -420,7 +426,7 @@ def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[
             node=node,
             incarnation=config.nodes[node].incarnation,
             voters_version=config.voters_version,
-            because=f"it has stopped all its resources, and {reason}",
+            because=NotAdmitted(obstacle=reason),
         )
         for node, reason in blocked.items()
         if config.nodes[node].up

@@ -18,13 +18,19 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import (
+    AdmissionRequested,
+    Excluded,
+    HeartbeatTimeout,
+    LastWill,
+    RestartStuck,
+    Withdrew,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.objects.nodes import Node
-from clussvc.model.outages.node import STOPPED_EARLIER
 from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.sentences.reasons import EXCLUDED
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.departure import is_shutting_down
@@ -77,7 +83,7 @@ def declare_down(
             continue
         because = _down_reason(config, table, member, failure_quorum, now_ms)
         if excluded and member.id in excluded and (because or has_released(table, member)):
-            because = EXCLUDED + excluded[member.id]
+            because = Excluded(cause=excluded[member.id], proof=because)
         if because:
             down = NodeDown(
                 node=member.id, incarnation=member.incarnation, voters_version=config.voters_version, because=because
@@ -115,30 +121,30 @@ def _down_reason(
 ) -> str:
     """Return the proof that the node's incarnation has ended and runs nothing, or an empty string."""
     if last_will_received(table, member):
-        return f"the service on {member.name} exited, and its resource monitors have terminated all resources"
+        return LastWill(node=member.name)
     if withdrawal_received(table, member):
-        return "it has stopped all its resources"
+        return Withdrew()
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
     silence_ms = observed_silence_ms(config, table, member, failure_quorum, now_ms)
     released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
     certainly_down = silence_ms >= needed_ms and now_ms >= released_ms
     if certainly_down and not (config.fencing_required and config.fence_devices_of(member.id)):
-        who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
-        doubt = doubt_about_onset(table, member)
-        return f"{who} has received no heartbeat from {member.name} for {silence_ms} ms (limit {needed_ms} ms){doubt}"
-    if stuck_ms := _stuck_ms(config, table, member, now_ms):
-        return (
-            f"its service was restarted {stuck_ms} ms ago and has not requested admission; see the service log of "
-            f"{member.name}"
+        return HeartbeatTimeout(
+            node=member.name,
+            silent_ms=silence_ms,
+            limit_ms=needed_ms,
+            by_disk_owner=config.quorum.on_disk,
+            may_have_begun_earlier=not was_serving(table, member),
         )
+    if stuck_ms := _stuck_ms(config, table, member, now_ms):
+        return RestartStuck(node=member.name, silent_ms=stuck_ms)
     return ""
 
 
-def doubt_about_onset(table: HeartbeatTable, member: Node) -> str:
-    """Return the suffix for a reason that states the node's silence. It is empty if the node served until then."""
+def was_serving(table: HeartbeatTable, member: Node) -> bool:
+    """Return whether the node is known to have served until its last heartbeat."""
     heartbeat = table.last(member.id)
-    was_serving = heartbeat is not None and heartbeat.phase in (NodePhase.MEMBER, NodePhase.STOPPING)
-    return "" if was_serving else STOPPED_EARLIER
+    return heartbeat is not None and heartbeat.phase in (NodePhase.MEMBER, NodePhase.STOPPING)
 
 
 def observed_silence_ms(
@@ -302,7 +308,7 @@ def admit(
                 incarnation=member.incarnation,
                 boot=boot,
                 attempt=attempt,
-                because=f"{member.name} requested admission and runs no resources",
+                because=AdmissionRequested(node=member.name),
             )
         )
     return tuple(found)

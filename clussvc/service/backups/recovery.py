@@ -14,6 +14,7 @@ from clussvc.consensus.transport.authority import Authority, KeyPair, new_signin
 from clussvc.consensus.transport.request import fetch_authorities
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.nodes.down import RecoveredFromBackup
 from clussvc.model.objects.nodes import Node
 from clussvc.service.backups.backup import Backup
 from clussvc.setup.bootstrap import Bootstrap, raise_boot, refuse_second_cluster, write_keys
@@ -92,7 +93,7 @@ def _all_stopped(config: Config) -> Config:
             node=node.id,
             incarnation=node.incarnation,
             voters_version=config.voters_version,
-            because="the cluster was recovered from a backup",
+            because=RecoveredFromBackup(),
             stopped=True,
         )
         result = node_down(config, stopped, 0)

@@ -11,13 +11,17 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
+from clussvc.migrations.sentences.translation import read_text
+from clussvc.model.facts.nodes.outages import OutageThenReboot, PowerLoss, SelfFenced, ServiceExit, WatchdogReset
+from clussvc.model.facts.texts import facts_of, with_facts
+from clussvc.model.outages.node import OpenOutage
 from clussvc.model.ports.clock import Clock
 from clussvc.monitor.failsafe.fence_record import last_self_fence
 from clussvc.service.workers.health_probe import FILE_NAMES, WRITE_INTERVAL_S
 
 UNCERTAINTY_MS: Final = round(1_000 * WRITE_INTERVAL_S)
 REASON_LENGTH_MAX: Final = 500
+FACTS_LENGTH_MAX: Final = 2_500
 WATCHDOGS: Final = Path("/sys/class/watchdog")
 CARD_RESET: Final = 0x20
 """The bit of a watchdog's ``bootstatus`` that says that it caused the last boot (WDIOF_CARDRESET)."""
@@ -53,6 +57,9 @@ class SignOfLife:
             "planned": outage.planned,
             "self_fence": self.self_fence_reason[:REASON_LENGTH_MAX],
         }
+        texts = {"because": outage.because, "self_fence": self.self_fence_reason}
+        facts = facts_of(texts)
+        record["facts"] = facts if len(json.dumps(facts)) <= FACTS_LENGTH_MAX else {}
         return json.dumps(record, ensure_ascii=False).encode(errors="replace") + b"\n"
 
 
@@ -76,17 +83,17 @@ def earlier_outage(
     if not fence_reason and (fenced := last_self_fence(directory)) and fenced.at_ms >= record["began_ms"]:
         fence_reason = fenced.reason[:REASON_LENGTH_MAX]
     if rebooted and fence_reason:
-        ending = f"it self-fenced, because {fence_reason}"
+        ending = SelfFenced(because=fence_reason)
     elif rebooted and _reset_by_watchdog(watchdogs):
-        ending = WATCHDOG_RESET
+        ending = WatchdogReset()
     elif not because:
-        ending = POWER_LOSS if rebooted else SERVICE_EXIT
+        ending = PowerLoss() if rebooted else ServiceExit()
     # The outage had begun by the time of the boot or of this start.
     latest_ms = age_ms - machine_up_ms if rebooted else age_ms
     return OpenOutage(
         began_ms=clock.now_ms() - age_ms,
         uncertainty_ms=max(0, min(record["uncertainty_ms"], latest_ms)),
-        because="; then ".join(filter(None, (because, ending))),
+        because=OutageThenReboot(first=because, then=ending) if because and ending else because or ending,
         planned=record["planned"],
         crashed=bool(ending) and not record["planned"],
     )
@@ -101,8 +108,16 @@ def _read(paths: Iterable[Path]) -> list[dict[str, Any]]:
         with contextlib.suppress(OSError, ValueError), path.open("rb") as file:
             record = json.loads(file.readline(8_192))
             if isinstance(record, dict) and all(isinstance(record.get(key), kind) for key, kind in types.items()):
-                found.append(record)
+                found.append(_with_facts(record))
     return found
+
+
+def _with_facts(record: dict[str, Any]) -> dict[str, Any]:
+    """Give the reasons their facts. Release 0.5.0 stored none."""
+    facts = record.get("facts")
+    if isinstance(facts, dict):
+        return with_facts(record, facts)
+    return {**record, "because": read_text(record["because"], "OpenOutage.because")}
 
 
 def _reset_by_watchdog(watchdogs: Path) -> bool:

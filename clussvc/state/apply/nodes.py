@@ -13,6 +13,18 @@ from dataclasses import replace
 
 from clussvc.model.config import Config
 from clussvc.model.facts.changes.objects import NodePropertiesSet
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.down import (
+    AdmissionRequested,
+    ConfirmedDown,
+    HeartbeatTimeout,
+    OwnerIsStopping,
+    OwnerRejoined,
+    RejoinedTooOften,
+    ReleasedByFailedNode,
+    ReleasedByStoppedNode,
+)
+from clussvc.model.facts.nodes.events import NodeIsUp, NodeWasStopped, NodeWentDown
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group, Move
@@ -39,7 +51,6 @@ from clussvc.model.resources.node_attributes import (
     attribute_problem,
     attributes_of,
 )
-from clussvc.model.sentences.events import is_heartbeat_timeout
 from clussvc.model.sites import nodes_preferred_to, preferred_nodes
 from clussvc.model.states import MoveCause
 from clussvc.state.apply.fencing import end_pending_fence, without_fence_waits
@@ -94,12 +105,12 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         return stale(Message("this admission request of {node} was already granted", node=node.name))
     if config.quarantined(node, at_ms):
         return node_in_quarantine(node.name)
-    because = update.because or f"{node.name} asked to be admitted"
+    because = update.because or AdmissionRequested(node=node.name, is_verified=False)
     if node.up:
         # The previous incarnation has ended without being declared down.
         lost, _ = _count_loss(config, node, at_ms)
         if config.quarantined(lost, at_ms):
-            because = f"{because}, and it has rejoined too often"
+            because = RejoinedTooOften(request=because)
             return _declare_down(config, node, at_ms, because=because, stopped=False)
         node = lost
     admitted = _next_incarnation(node, update)
@@ -107,7 +118,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         with_node(without_fence_waits(config, node.id), admitted),
         admitted,
         MoveCause.NODE_DOWN,
-        f"{node.name} rejoined and released its groups",
+        OwnerRejoined(node=node.name),
         at_ms,
     )
     if update.boot != node.boot:
@@ -116,7 +127,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
         released = with_groups(released, (replace(each, may_resume=False) for each in ended))
     released = mark_for_failback(released, admitted)
-    message = f"Node {node.name} is up."
+    message = NodeIsUp(node=node.name)
     return Accepted(
         config=released,
         records=event_records(
@@ -366,7 +377,7 @@ def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Re
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    because = "an administrator confirmed that it does not run"
+    because = ConfirmedDown()
     if not node.up:
         return end_pending_fence(_without_any_waits(config, node), node, because)
     return _declare_down(config, node, at_ms, because=because, stopped=False)
@@ -383,20 +394,22 @@ def _declare_down(
     down = replace(lost, up=False, stopping=False, down_because=because, fence_failure="", unsettled=False)
     down = replace(down, down_ms=at_ms, stopped=stopped, unfence_failure="")
     cause = MoveCause.NODE_STOPPING if stopped else MoveCause.NODE_DOWN
-    verb = "was stopped" if stopped else "went down"
-    is_late = is_heartbeat_timeout(because) and config.follows_outage(at_ms)
-    earlier = " Quorum had only just returned, so it may have failed much earlier." if is_late else ""
+    if stopped:
+        message: Fact = NodeWasStopped(node=node.name, because=because)
+        reason: Fact = ReleasedByStoppedNode(node=node.name, because=because)
+    else:
+        is_late = HeartbeatTimeout.occurs_in(because) and config.follows_outage(at_ms)
+        message = NodeWentDown(node=node.name, because=because, follows_quorum_loss=is_late)
+        reason = ReleasedByFailedNode(node=node.name, because=because)
     may_return = silent and not quarantine_events
     if not may_return:
         down = replace(down, transient_attributes={})
-    released = _release_all(
-        with_node(config, down), down, cause, f"{node.name} {verb}: {because}", at_ms, silent=may_return
-    )
+    released = _release_all(with_node(config, down), down, cause, reason, at_ms, silent=may_return)
     return Accepted(
         config=released,
         records=event_records(
-            "node.stopped" if stopped else "node.down",
-            f"Node {node.name} {verb}: {because}.{earlier}",
+            message.code,
+            message,
             kind="node",
             subject=node.name,
             because=because,
@@ -455,7 +468,7 @@ def stop_node(config: Config, update: StopNode) -> Result:
 
 
 def _leaving(group: Group, node: Node) -> Group:
-    move = Move(to=None, cause=MoveCause.NODE_STOPPING, because=f"{node.name} is being stopped")
+    move = Move(to=None, cause=MoveCause.NODE_STOPPING, because=OwnerIsStopping(node=node.name))
     return replace(group, move=move, failover=None)
 
 

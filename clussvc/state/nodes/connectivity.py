@@ -39,6 +39,7 @@ from dataclasses import dataclass
 from itertools import combinations
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.networks import IsolatedInterface
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.networks import Interface, Network
 from clussvc.model.objects.nodes import Node
@@ -119,7 +120,7 @@ def failure_reason(config: Config, network: Network, node: NodeId) -> str:
     """Return why an interface has failed, as a clause."""
     member = config.nodes[node]
     problem = reported_interface(member, network.position).trouble
-    return problem or f"{member.name} reaches no other node on {network.name}, although the others reach each other"
+    return problem or IsolatedInterface(node=member.name, network=network.name)
 
 
 def connected_pairs(config: Config) -> frozenset[frozenset[NodeId]]:

@@ -5,7 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
+from clussvc.model.facts.nodes.outages import PowerLoss, ServiceExit, WatchdogReset
+from clussvc.model.outages.node import OpenOutage
 from clussvc.monitor.failsafe import fence_record
 from clussvc.service.workers.health_probe import MEMBER_BYTES, try_to_write
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
@@ -29,7 +30,7 @@ def read(directory, wall_s=160, machine_up_ms=9_000, boot=3):
 
 @pytest.mark.parametrize(
     ("machine_up_ms", "status", "because"),
-    [(9_000, 0, POWER_LOSS), (9_000, 32, WATCHDOG_RESET), (99_000, 32, SERVICE_EXIT)],
+    [(9_000, 0, PowerLoss()), (9_000, 32, WatchdogReset()), (99_000, 32, ServiceExit())],
 )
 def test_the_outage_begins_at_the_newest_record(tmp_path, machine_up_ms, status, because):
     for wall_s in (90, 95, 100):
@@ -54,8 +55,8 @@ def test_a_loss_of_quorum_and_self_fencing_survive_the_reset(tmp_path):
     [
         (101, b"DB hangs", 9_000, "it self-fenced, because DB hangs"),
         (101, b"\0\0", 9_000, f"it self-fenced, because {fence_record.LOST_REASON}"),
-        (99, b"of an earlier outage", 9_000, POWER_LOSS),
-        (101, b"the method had no effect", 99_000, SERVICE_EXIT),
+        (99, b"of an earlier outage", 9_000, PowerLoss()),
+        (101, b"the method had no effect", 99_000, ServiceExit()),
     ],
 )
 def test_self_fencing_by_a_monitor_survives_the_reset(tmp_path, fenced_s, content, machine_up_ms, because):

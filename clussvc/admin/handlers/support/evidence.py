@@ -20,6 +20,8 @@ from clussvc.diagnostics.history.replay import GroupHistory
 from clussvc.diagnostics.history.timeline import timeline_rows
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.groups.autonomy.observation import describe_running, online_instances, serving_since
+from clussvc.model.facts.nodes.down import Excluded
+from clussvc.model.facts.nodes.releasing import QuorumLoss
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.outages.availability import TimelineRow
@@ -27,8 +29,7 @@ from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.outages.retention import STATE, Retained
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
-from clussvc.model.sentences.events import is_quorum_loss, without_times
-from clussvc.model.sentences.reasons import was_excluded
+from clussvc.model.sentences.events import without_times
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines
 
 if TYPE_CHECKING:
@@ -290,7 +291,7 @@ class EvidenceCollector:
         node = outage.cause.object
         if node not in logs and outage.onset.announced:
             return []  # The node has said what happened.
-        if node not in logs and was_excluded(outage.cause.because):
+        if node not in logs and Excluded.occurs_in(outage.cause.because):
             return [f"{node} was still running when it was excluded. Its service log cannot be read from here."]
         reported = next(
             (without_times(e.record.because) for e in outage.onset.reports if e.record.name == NODE_OUTAGE), ""
@@ -319,7 +320,7 @@ class EvidenceCollector:
             ]
         back = [each for each in events if each.record.name == "node.up" and each.cursor > loss.steps[0].cursor]
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == name)
-        lost_quorum = any(is_quorum_loss(each.because) for each in own)
+        lost_quorum = any(QuorumLoss.occurs_in(each.because) for each in own)
         from_log, missing = [], absences.describe_missing_nodes(loss, known) if lost_quorum else []
         if loss.cause.name in ("node.down", "node.up") and not loss.onset.planned:
             logs = self._logs_around(loss)

@@ -5,9 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.nodes.networks import (
+    CutOff,
+    FaultEnded,
+    NoPeerReachable,
+    OnlyPeerUnreachable,
+    OnlyPingsWork,
+    Reconnected,
+    Unlocated,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.networks import Network
-from clussvc.model.outages.network import CUT_OFF, ONE_PEER, PINGS_WORK, RECONNECTED, UNLOCATED, with_delay
 from clussvc.model.records import Record
 from clussvc.model.states import InterfaceState
 from clussvc.state.nodes.connectivity import failure_reason, interface_states, no_problems_reported, reported_interface
@@ -27,19 +36,22 @@ def cut_off_events(before: Config, after: Config, update: Update) -> Iterator[Re
         was, now = _cut_off(before, earlier.get(network.id)), _cut_off(after, network)
         for key in sorted(was.keys() | now.keys()):
             node, old, new = after.nodes.get(key), was.get(key), now.get(key)
-            if node is None or not node.up or (old and new and (old in UNLOCATED) == (new in UNLOCATED)):
+            if node is None or not node.up or (old and new and _is_same_doubt(old, new)):
                 continue
             own = update if isinstance(update, ReportInterfaces) and update.node == key else None
             if new:
-                name, verb = CUT_OFF, "may be" if new in UNLOCATED else "is"
-                message = f"Node {node.name} {verb} cut off from network {network.name}: {new}."
-                because = with_delay(new, own.silent_ms if own else 0)
+                because, delay_ms = new, own.silent_ms if own else 0
+                message: Fact = CutOff(node=node.name, network=network.name, because=because, delay_ms=delay_ms)
             else:
-                name, message = RECONNECTED, f"Node {node.name} is no longer cut off from network {network.name}."
-                because = with_delay("its fault is no longer reported", own.restored_ms if own else 0)
+                because, delay_ms = FaultEnded(), own.restored_ms if own else 0
+                message = Reconnected(node=node.name, network=network.name, delay_ms=delay_ms)
             yield from event_records(
-                name, message, kind="network", subject=network.name, because=because, node=node.name
+                message.code, message, kind="network", subject=network.name, because=because, node=node.name
             )
+
+
+def _is_same_doubt(old: str, new: str) -> bool:
+    return Unlocated.occurs_in(old) == Unlocated.occurs_in(new)
 
 
 def _cut_off(config: Config, network: Network | None) -> dict[NodeId, str]:
@@ -54,6 +66,8 @@ def _cut_off(config: Config, network: Network | None) -> dict[NodeId, str]:
         if states[key] is InterfaceState.FAILED:
             found[key] = failure_reason(config, network, key)
         elif states[key] is InterfaceState.UNREACHABLE and peers <= set(report.silent):
-            doubt = PINGS_WORK if network.ping_targets else ONE_PEER if len(peers) == 1 else ""
-            found[key] = doubt or "it reaches no other node there"
+            if network.ping_targets:
+                found[key] = OnlyPingsWork()
+            else:
+                found[key] = OnlyPeerUnreachable() if len(peers) == 1 else NoPeerReachable()
     return found

@@ -5,13 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, with_times
+from clussvc.model.facts.nodes.outages import ClusterOutageEnded, NodeOutageEnded
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.reports import Report, Severity, stale
-from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.state.result import Accepted, Result, event_records, find_node
 from clussvc.state.updates import ReportNodeOutage
 
-UNCERTAINTY_SHOWN_MS = 100
 CLOCK_OFFSET_MS_MAX = 60_000
 """A stored time that is further in the future came from a wrong clock, and must not hide later outages."""
 
@@ -23,18 +22,19 @@ def report_node_outage(config: Config, update: ReportNodeOutage, at_ms: int) -> 
         return node
     if not node.up or node.incarnation != update.incarnation:
         return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
-    when = f"for {format_duration(update.duration_ms)} from {format_time(update.began_ms)}"
-    doubt = ""
-    if update.uncertainty_ms >= UNCERTAINTY_SHOWN_MS:
-        excess = format_duration(update.uncertainty_ms)
-        doubt = f" This counts from the last sign of life of {node.name}, so it may be up to {excess} too long."
-    because = with_times(update.because, update.duration_ms, update.uncertainty_ms)
+    message = NodeOutageEnded(
+        node=node.name,
+        because=update.because,
+        began_ms=update.began_ms,
+        duration_ms=update.duration_ms,
+        uncertainty_ms=update.uncertainty_ms,
+    )
     records = event_records(
         NODE_OUTAGE,
-        f"Node {node.name} was out of service {when}: {update.because}.{doubt}",
+        message,
         kind="node",
         subject=node.name,
-        because=because,
+        because=update.because,
         severity=Severity.INFORMATION if update.planned else Severity.WARNING,
         node=node.name,
     )
@@ -43,10 +43,10 @@ def report_node_outage(config: Config, update: ReportNodeOutage, at_ms: int) -> 
         return Accepted(config=config, records=records)
     records += event_records(
         CLUSTER_OUTAGE,
-        f"Cluster {config.name} was down {when}: no node had quorum and could run groups.{doubt}",
+        ClusterOutageEnded(cluster=config.name, **message.fields),
         kind="cluster",
         subject=config.name,
-        because=because,
+        because=update.because,
         severity=Severity.INFORMATION if update.planned else Severity.ERROR,
         node=node.name,
     )

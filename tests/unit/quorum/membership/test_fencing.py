@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.config import Config
+from clussvc.model.facts.nodes.down import HeartbeatTimeout
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.objects.fence_devices import FenceDevice
@@ -123,7 +124,7 @@ def test_a_silent_node_is_fenced_after_its_lease_and_the_fencing_delay(delay_s: 
     assert harness.run(wait_ms - STEP_MS) == []
     (order,) = harness.run(4 * STEP_MS)
     assert order.devices[0].name == "ipmi"
-    assert "a majority of the voters had received no heartbeat" in order.reason
+    assert HeartbeatTimeout.occurs_in(order.reason)
 
 
 def test_a_node_without_a_device_is_not_fenced() -> None:

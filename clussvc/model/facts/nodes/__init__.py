@@ -1,0 +1,1 @@
+"""Facts about nodes, quorum, fencing, leases and networks."""
