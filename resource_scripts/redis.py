@@ -265,6 +265,7 @@ def is_alive(resource: Any) -> bool:
     if answer.startswith(LOCKED_OUT):
         remedy = "Set the properties Account and Password to a login that may run PING, INFO and CONFIG GET"
         return bool(resource.report_health("locked-out", f"{answer.rstrip('.')}. {remedy}"))
+    resource.report_serving("refuses", f"it answers {answer!r}" if answer.startswith("-") else "")
     if answer.startswith("-DENIED"):  # This is Redis's protected mode.
         remedy = "set ConfigFile to a file with 'requirepass PASSWORD', and restart the resource"
         resource.raise_warning("refuses", f"Redis refuses all clients because it has no password; {remedy}")

@@ -175,6 +175,13 @@ class WatchWitness:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PingWitness:
+    """Ping the host of this witness, if it has one (None: stop). Each change of the result produces a WitnessPinged."""
+
+    witness: Witness | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LogRecord:
     """Write a record to this node's service log. It is not replicated."""
 
@@ -229,6 +236,7 @@ Action = (
     | QueryWitness
     | UseWitnessDecision
     | WatchWitness
+    | PingWitness
     | StartMonitor
     | StopMonitor
     | CommandMonitor

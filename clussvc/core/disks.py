@@ -49,7 +49,7 @@ def space_shortage(context: NodeContext, own: HealthFault) -> frozenset[NodeId]:
         return frozenset()
     heard = {peer for peer in context.table.peers if _is_heard(context, config, peer)} | {context.node}
     enough = are_enough_writers(config, heard - faults.keys(), context.coordinator)
-    return frozenset(() if enough else (node for node in heard if faults.get(node) is HealthFault.UNWRITABLE))
+    return frozenset(() if enough else (node for node in heard if faults.get(node, HealthFault.NONE).is_write_failure))
 
 
 def _is_heard(context: NodeContext, config: Config, peer: NodeId) -> bool:
@@ -84,7 +84,8 @@ def disks_view(context: NodeContext, own: HealthFault, own_error: str) -> DisksV
 
 def refusal_for_space(context: NodeContext, own: HealthFault, command: CommandArrived) -> Report | None:
     """Refuse an administrator's change of the configuration during a space shortage."""
-    config, full = context.config, space_shortage(context, own)
+    config, faults = context.config, disk_faults(context, own)
+    full = [node for node in space_shortage(context, own) if faults[node] is HealthFault.UNWRITABLE]
     if config is None or not full or config.quorum.on_disk:
         return None
     # Without a leader the reserve is probably used up, and nothing could be committed.

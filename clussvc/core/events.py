@@ -212,6 +212,18 @@ class WitnessChecked:
     """How long a successful check took."""
     decision_ms: int = 0
     """How long the latest trial decision of a witness daemon took; 0 for other witnesses."""
+    silent_ms: int = 0
+    """How long a failed check has waited, if it got no answer."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WitnessPinged:
+    """The witness has begun or ceased to answer pings; see ``PingWitness``. Times are on the steady clock."""
+
+    answered_ms: int
+    """When the last ping that got an answer was sent."""
+    unanswered_ms: int | None = None
+    """When the next one was sent, if that and all later ones got none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -242,6 +254,7 @@ Event = (
     | PeersConsulted
     | WitnessAnswered
     | WitnessChecked
+    | WitnessPinged
     | StopRequested
     | DiskEvent
 )

@@ -9,10 +9,13 @@ from clussvc.core.quorum import QuorumState
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
-from clussvc.model.states import NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.membership.heartbeat_sender import HeartbeatPayload, HeartbeatSender
+from clussvc.quorum.membership.regroup import silence_needed_ms
 from clussvc.quorum.membership.timing_trial import TimingTrial
 from clussvc.state.updates import Batch, ReportNodeFault, SetClusterProperties
+
+WRITE_FAULTS_LEVEL = 5
 
 
 class HeartbeatControl:
@@ -32,6 +35,14 @@ class HeartbeatControl:
         settled = self._quorum.lease.settled(context.now_ms)
         return self.sender.version(context.config, settled=settled, now_ms=context.now_ms)
 
+    def has_former_lease(self, peer: NodeId) -> bool:
+        """Return whether a peer that is up must still be silent for longer than the current timing requires."""
+        context, config = self._context, self._context.config
+        if config is None or not config.timing_version or peer not in config.nodes:
+            return False
+        member = config.nodes[peer]
+        return member.up and silence_needed_ms(config, context.table, member) > config.timing.silence_ms()
+
     def send(self, lease_until_ms: int) -> None:
         """Renew the heartbeat payload if that is due; see :mod:`clussvc.quorum.membership.heartbeat_sender`."""
         context, health, disk, admission = self._context, self._health, self._quorum.disk, self._context.admission
@@ -43,7 +54,7 @@ class HeartbeatControl:
             voters_version=self.announced_version,
             grants=grants_until_ms > 0,
             healthy=health.healthy,
-            fault=health.announced_fault,
+            fault=self._announced_fault(),
             suppressed=not admission.active and health.suppresses_heartbeats,
             notes=health.links.notes,
         )
@@ -64,6 +75,13 @@ class HeartbeatControl:
         )
         if action is not None:
             context.actions.append(action)
+
+    def _announced_fault(self) -> HealthFault:
+        """Return this node's fault. Release 0.5.0 recognises a node that cannot write only by UNWRITABLE."""
+        fault, config = self._health.announced_fault, self._context.config
+        if fault.is_write_failure and (config is None or config.level < WRITE_FAULTS_LEVEL):
+            return HealthFault.UNWRITABLE
+        return fault
 
     def timing_changes(self, old: Timing, new: Timing, announced_version: int) -> None:
         """Keep the leases of the old timing profile safe during a change of profile.

@@ -23,12 +23,12 @@ class InterruptionReporter:
         self._context = context
         self._pending: list[ReportInterruption] = []
         self._request: RequestId | None = None
-        self._has_served = False
+        self.has_served = False
         """False until the first step as a member, so that a restart in place is not taken for a pause."""
 
     def woke_up(self, late_ms: int) -> None:
         """Note a delay of the core. If it has ended the incarnation, it is reported with that outage instead."""
-        if late_ms >= PAUSE_MS_MIN and self._has_served and self._context.phase is NodePhase.MEMBER:
+        if late_ms >= PAUSE_MS_MIN and self.has_served and self._context.phase is NodePhase.MEMBER:
             self.add(InterruptionKind.TOLERATED_PAUSE, late_ms, StallTolerated())
 
     def add(self, kind: InterruptionKind, duration_ms: int, because: str, *, whole_cluster: bool = False) -> None:
@@ -42,7 +42,7 @@ class InterruptionReporter:
 
     def report(self, config: Config) -> None:
         """Propose the oldest one until the log has answered it. The node must be a member."""
-        self._has_served = True
+        self.has_served = True
         if self._pending and self._request in config.recent:
             del self._pending[0]
             self._request = None

@@ -12,6 +12,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``unfencing``     reconnecting this node through its fabric fence devices
 ``peers``         peer addresses, networks and interface reports
 ``resources``     resource monitors, their reports and the owned groups
+``serving``       when groups did not serve although their resources ran
 ``autonomy``      the instances that run without quorum
 ``health``        node health and link diagnosis
 ``disks``         full data directories
@@ -68,6 +69,7 @@ from clussvc.core.events import (
     Tick,
     UnfenceFinished,
     WitnessChecked,
+    WitnessPinged,
 )
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
@@ -199,6 +201,10 @@ class NodeCore:
         late_ms = now_ms - self._heartbeats.sender.next_ms
         if late_ms > 0:
             self._timing.measure_tick(self._heartbeats.sender.next_ms)
+            if self._outages.interruptions.has_served and admission.phase is NodePhase.MEMBER:
+                self._resources.serving.pauses.woke_up(
+                    ran_ms=now_ms - paused_ms, due_ms=now_ms - late_ms, now_ms=now_ms
+                )
         if isinstance(event, HeartbeatsReceived):
             self._receive_heartbeats(event)
         self._check_lease(now_ms)
@@ -328,6 +334,7 @@ class NodeCore:
                     cleaning_up=self._outages.is_cleaning_up(peer, now_ms),
                     missing=context.table.is_missing(peer, now_ms),
                     tcp_only=peer in self._health.diagnosis.tcp_only,
+                    has_former_lease=self._heartbeats.has_former_lease(peer),
                 )
                 for peer in self._network.peers
             },
@@ -404,7 +411,8 @@ class NodeCore:
             return "it has not been unfenced yet"
         # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
         is_clean = all(monitor.ready and not monitor.undoing for monitor in monitors.states)
-        if groups is None or not is_clean or not context.proposals.idle or resources.report_due:
+        has_news = resources.report_due or resources.serving.queue.has_news
+        if groups is None or not is_clean or not context.proposals.idle or has_news:
             return "it has operations in progress"
         until_ms = min(self._quorum.until_ms(), *(each.fed_until_ms for each in monitors.states))
         if not self._heartbeats.sender.refresh_leases(context.timing, now_ms) or until_ms < now_ms + LEASE_LEFT_MS:
@@ -417,6 +425,7 @@ class NodeCore:
             leases_until_ms={peer: context.table.lease_until_ms(peer) for peer in self._network.peers},
             monitors=monitors,
             resources=groups,
+            serving_problems=resources.serving.export_state(),
         )
 
     def resume(self, state: RestartState) -> None:
@@ -429,6 +438,7 @@ class NodeCore:
         context.admission.cleaned()
         self._enter_membership(state.incarnation)
         self._resources.groups.import_state(state.resources)
+        self._resources.serving.import_state(state.serving_problems, self._resources.groups)
 
     # --- events -----------------------------------------------------------------------------------------------------
 
@@ -482,6 +492,9 @@ class NodeCore:
             case WitnessChecked():
                 self._timing.measure_witness(event.response_ms, event.decision_ms)
                 self._quorum.witness_checked(event.problem)
+                self._resources.serving.isolation.checked(event)
+            case WitnessPinged():
+                self._resources.serving.isolation.pinged(event)
             case StopRequested():
                 self._stop.request()
             case DiskLeaseRenewed() | DiskLost() | YieldDisk():
@@ -497,8 +510,10 @@ class NodeCore:
         # Without a quorum disk, heartbeats only extend the lease. One that is valid now had no gap in between.
         unbroken = disk is None and self._quorum.until_ms() > context.now_ms
         table, adapting, returned_ms = context.table, self._timing.adapting, returned_after_ms(context.timing)
+        pauses = self._resources.serving.pauses
         for received in event.heartbeats:
             assert received.received_ms <= context.now_ms, (received, context.now_ms)
+            pauses.heartbeat_received(received.received_ms)
             if not unbroken:
                 self._check_lease(received.received_ms)
             silent_ms = table.silent_ms(received.heartbeat.sender, received.received_ms)

@@ -9,6 +9,7 @@ from clussvc.core.actions import FenceSelf, LogRecord
 from clussvc.core.autonomy import Autonomy
 from clussvc.core.context import NodeContext
 from clussvc.core.events import MonitorReported, ResourcesReported
+from clussvc.core.serving.reports import ServingReports
 from clussvc.groups.autonomy.permits import PeersConsulted
 from clussvc.groups.owner.exposure import UnsuspendableGroups
 from clussvc.groups.owner.failure_queue import FailureQueue
@@ -38,6 +39,7 @@ from clussvc.model.monitor_messages import (
     ReplicaStatusReported,
     ResourceLogged,
     ResourceReported,
+    ServingChanged,
     SyncSetRequested,
     WarningChanged,
 )
@@ -104,6 +106,7 @@ class LocalResources:
         self._sync_sets = SyncSetProposals(context.node)
         self._notices = NoticeQueue(context.node)
         self.autonomy = Autonomy(context, self.monitors, self._notices)
+        self.serving = ServingReports(context)
         self.report_due = False
         self._unanswered: tuple[RequestId, int] | None = None
         """The latest attempt to report states, and the time of the first one that the log has not answered."""
@@ -144,6 +147,7 @@ class LocalResources:
         """Start afresh from the assignments in ``config``."""
         self.groups = self.groups.successor()
         self.suspended.recheck()
+        self.serving.begin_incarnation()
         self._lease_until_ms = None
         self._overlaps.extend(self._releases.take(config))
         self.apply_config(config)
@@ -178,6 +182,7 @@ class LocalResources:
         for name in self.monitors.harmless:
             self._releases.released(name, min(lease_ended_ms, context.now_ms))
         self.monitors.end_restart_pauses(context.now_ms)
+        self.serving.end_incarnation()
         self.groups = groups.successor()
         if context.config is not None:
             self.autonomy.follow(context.config, self.groups)
@@ -329,6 +334,8 @@ class LocalResources:
             case WarningChanged() | EventReported() | ReloadFailed():
                 if context.config is not None:
                     self._notices.add(report, context.config)
+            case ServingChanged():
+                self.serving.handle_change(report, self.groups)
             case ResourceLogged():
                 if (record := log_record_of(report, context.config, context.name)) is not None:
                     context.actions.append(LogRecord(record=record))
@@ -429,6 +436,7 @@ class LocalResources:
             # This follows the step, so that an immediate restart after a failure does not wait for a new monitor.
             self._context.actions += self.monitors.replace_idle(self.groups, self._context.now_ms)
             self._propose_states(config)
+        self.serving.step(config, self.groups, self.suspended)
         self._propose_properties(config)
         if config.deleted and not self._notices.has_kill and not self._context.proposals.is_busy(DELETED):
             self._propose_deleted(config)
@@ -470,6 +478,7 @@ class LocalResources:
             started = [each.resource for each in wanted.commands if isinstance(each, BringOnline)]
             self.autonomy.starting(started, config)
             self._notices.starting(started, config)
+            self.serving.starting(started)
         self.report_due |= wanted.report_due
         if wanted.stable:
             self._notices.report_stable(wanted.stable)
@@ -581,9 +590,8 @@ class LocalResources:
     def open_requests(self) -> tuple[RequestId, ...]:
         """The request ids that are reused for retries until the log answers them."""
         requests = self._failures.request, *self._properties.requests, *self._sync_sets.requests, self._notices.request
-        return tuple(
-            each for each in (*requests, self._ended_suspensions.request, self._overlaps.request) if each is not None
-        )
+        reports = self._ended_suspensions.request, self._overlaps.request, self.serving.queue.request
+        return tuple(request for request in (*requests, *reports) if request is not None)
 
     def request_decided(self, request: RequestId, refusal: Report | None) -> None:
         """Complete whatever was proposed under ``request``."""
@@ -599,6 +607,7 @@ class LocalResources:
         self._notices.settled(request)
         self._ended_suspensions.settled(request)
         self._overlaps.settled(request)
+        self.serving.queue.settled(request)
         if self._unanswered is not None and self._unanswered[0] == request:
             self._unanswered = None
         if config is not None:

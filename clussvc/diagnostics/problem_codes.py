@@ -30,6 +30,8 @@ NODES: Final = {
     "installed-files-changed": "The files from which the answering node's service runs were replaced or deleted.",
     "node-cloned": "A second machine claims to be a node.",
     "disk-full disk-stuck disk-slow": "A node's data directory is full or read-only, hangs, or is slow.",
+    "disk-error": "Writes to a node's data directory fail, although it is neither full nor read-only.",
+    "service-exhausted": "A node's cluster service has run out of file descriptors or memory.",
     "link-failed": "Heartbeats or connections between two running nodes are lost.",
     "interface-failed": "A network does not work on a node.",
     "fencing-pending fencing-failed": "A node is about to be fenced, or could not be fenced.",

@@ -485,6 +485,23 @@ class ReloadFailed:
 
 ResourceNotice = WarningChanged | EventReported | ReloadFailed
 
+SERVING_LEVEL = 5
+"""The functional level from which monitors send ServingChanged."""
+
+
+@tagged("ServingChanged")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ServingChanged:
+    """A running resource has stopped serving its clients, or with an empty ``problem`` serves them again."""
+
+    resource: ResourceId
+    key: str
+    problem: Text
+    earliest_ms: int
+    likely_ms: int
+    latest_ms: int
+    """When the change happened, on the node's steady clock."""
+
 
 @tagged("MonitorDied")
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -516,5 +533,6 @@ MonitorReport = (
     | WarningChanged
     | EventReported
     | ReloadFailed
+    | ServingChanged
     | MonitorDied
 )

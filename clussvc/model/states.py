@@ -208,9 +208,16 @@ class HealthFault(Enum):
     DEAF = "it receives no messages of the replicated log"
     MUTE = "it cannot reach the coordinator"
     BEHIND = "it is not applying new entries of the replicated log"
-    OTHER = "a fault that this release does not know"
+    EXHAUSTED = "its cluster service has run out of file descriptors or memory"
+    WRITE_ERROR = "writes to its data directory fail"
+    """For another reason than a full or read-only file system."""
 
     @property
     def is_disk_fault(self) -> bool:
         """Whether the node cannot write its data directory."""
-        return self in (HealthFault.UNWRITABLE, HealthFault.STUCK)
+        return self is HealthFault.STUCK or self.is_write_failure
+
+    @property
+    def is_write_failure(self) -> bool:
+        """Whether its writes fail, as opposed to hanging."""
+        return self in (HealthFault.UNWRITABLE, HealthFault.EXHAUSTED, HealthFault.WRITE_ERROR)

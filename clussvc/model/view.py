@@ -35,6 +35,8 @@ class PeerView:
     """Whether it has been silent for longer than a failover should take, here and at every node that this one hears."""
     tcp_only: bool = False
     """Whether no node hears it although its TCP connection lasts. UDP may be blocked, or its service may hang."""
+    has_former_lease: bool = False
+    """Whether it is up and has not confirmed a shorter lease yet, so that its failure would be detected slowly."""
 
 
 @unique

@@ -50,7 +50,7 @@ class NoticeLimiter:
 
     def raise_warning(self, key: str, text: str) -> bool:
         """Report a warning unless it is known already. Returns whether it was reported."""
-        key, text, now_ms = _key(key), notice_text(text) or _key(key), self._clock()
+        key, text, now_ms = notice_key(key), notice_text(text) or notice_key(key), self._clock()
         with self._lock:
             known = self._raised.get(key)
             if known is None and len(self._raised) >= WARNINGS_MAX:
@@ -66,7 +66,7 @@ class NoticeLimiter:
 
     def clear_warning(self, key: str) -> None:
         """Withdraw a warning if it is raised."""
-        key = _key(key)  # This may run a script's code, and the main loop needs the lock.
+        key = notice_key(key)  # This may run a script's code, and the main loop needs the lock.
         with self._lock:
             if self._raised.pop(key, None) is not None:
                 self._report(WarningChanged(resource=self._resource, key=key, text=""))
@@ -88,7 +88,8 @@ class NoticeLimiter:
                 self._report(EventReported(resource=self._resource, text=notice_text(text), error=error))
 
 
-def _key(key: str) -> str:
+def notice_key(key: str) -> str:
+    """Return a key of bounded length."""
     return masking.head(plain_text(key), KEY_LENGTH_MAX) or "warning"
 
 

@@ -64,6 +64,7 @@ from clussvc.model.monitor_messages import (
     ResourceReported,
     ResourceSpec,
     ResumeResource,
+    ServingChanged,
     SyncSetAnswered,
     SyncSetRequested,
     TakeOffline,
@@ -454,7 +455,7 @@ class ResourceMonitor(HandleSink):
         self._add_to_log(resource, level, text)
         self._loop.post(lambda: self._link.report(ResourceLogged(resource=resource, level=level, text=text)))
 
-    def noticed(self, notice: ResourceNotice) -> None:
+    def noticed(self, notice: ResourceNotice | ServingChanged) -> None:
         self._loop.post(lambda: self._link.report(notice))
 
     def release_budget_ms(self) -> int:

@@ -73,6 +73,9 @@ class Machine:
     def clear_warning(self, key):
         self.warnings.pop(key, None)
 
+    def report_serving(self, key, problem):
+        pass
+
     def run(self, words, user, limit_ms):
         done = subprocess.run(words, user=user, group=user, cwd="/", capture_output=True, text=True, check=False)
         return SimpleNamespace(status=done.returncode, output=done.stdout + done.stderr)

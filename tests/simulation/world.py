@@ -31,6 +31,7 @@ from clussvc.core.actions import (
     LogRecord,
     PeerAddress,
     PingNetworks,
+    PingWitness,
     PrepareLastWill,
     Propose,
     ReleaseQuorumDisk,
@@ -849,7 +850,7 @@ class World:
             case UseWitnessDecision():
                 self.checker.decided(machine, action.decision)
                 self.log.use_decision(machine, action.decision)
-            case WatchWitness():
+            case WatchWitness() | PingWitness():
                 pass
             case SetPeers():
                 assert machine.heartbeats is not None

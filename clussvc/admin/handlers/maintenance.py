@@ -153,7 +153,9 @@ class UpkeepHandler(ConsoleAccess):
         reply = self.access.inquire({"topic": "restart", "process": process}, [known])[known]
         timing, minimum_ms = self.config.timing, self.config.minimum_lease_ms
         leases = {"profile": timing.setting, "lease_ms": timing.lease_ms, "minimum_lease_ms": minimum_ms}
-        return cast("ServiceProcess", {**reply, **leases})
+        peers = self.access.view().peers
+        long_leases = [self.config.node_name(node) for node, peer in peers.items() if peer.has_former_lease]
+        return cast("ServiceProcess", {**reply, **leases, "long_leases": long_leases})
 
     @answers(api.upkeep.rotate_keys)
     def rotate_keys(self, dry: bool = False, why: str = "") -> KeyRotation:

@@ -21,6 +21,7 @@ A further connection evicts an idle one; see :mod:`clussvc.system.connection_tab
 """
 HANDSHAKE_S = 5.0
 """Timeout for the TLS handshake, and again for the first message."""
+FAILURE_LOG_INTERVAL_S = 60.0
 STOP_S = 1.0
 """How long :meth:`Listener.stop` waits for calls in progress."""
 BACKLOG = 256
@@ -134,6 +135,7 @@ class Listener:
             thread.join(timeout=max(0.0, until - time.monotonic()))
 
     def _accept(self) -> None:
+        log_from_s = 0.0
         while True:
             listening = self.socket
             try:
@@ -145,7 +147,9 @@ class Listener:
                 if listening is not self.socket:
                     continue
                 # Out of descriptors, or the client has already left: neither may stop the service.
-                log.warning("admin.accept-failed: %s", problem)
+                if time.monotonic() >= log_from_s:
+                    log_from_s = time.monotonic() + FAILURE_LOG_INTERVAL_S
+                    log.warning("admin.accept-failed: %s", problem.strerror or problem)
                 threading.Event().wait(0.1)
                 continue
             with self._lock:

@@ -97,6 +97,7 @@ class ServiceProcess(NodeReply):
     profile: str
     lease_ms: int
     minimum_lease_ms: int
+    long_leases: NotRequired[list[str]]
     process: NotRequired[str]
     never: NotRequired[str]
     waits: NotRequired[str]

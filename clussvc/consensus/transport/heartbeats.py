@@ -67,7 +67,7 @@ IPV6_MULTICAST_ALL = 29
 PHASES = tuple(NodePhase)
 """A phase's position in this tuple is its number on the wire."""
 FAULTS = tuple(HealthFault)
-"""A fault's position in this tuple is its number on the wire. There is room for eight."""
+"""A fault's position in this tuple is its number on the wire. All eight numbers are in use."""
 
 _as_report = partial(tuple.__new__, PeerReport)
 """Like ``PeerReport._make``, without a Python call for each report."""
@@ -140,7 +140,7 @@ def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
             voters_version=voters_version,
             grants=grants,
             healthy=bool(marks & 1),
-            fault=FAULTS[marks >> 1] if marks >> 1 < len(FAULTS) else HealthFault.OTHER,
+            fault=FAULTS[marks >> 1],
             level=level,
             reports=tuple(map(_as_report, received)),
             notes=tuple(map(PeerNote._make, notes)) if notes else (),

@@ -12,21 +12,35 @@ from clussvc.model.user_input.phrases import joined
 
 
 def disk_problems(snapshot: Snapshot) -> Iterator[Problem]:
-    """Report each node whose data directory is full, hangs or is slow."""
+    """Report each node whose data directory cannot be written, hangs or is slow."""
     config, disks = snapshot.config, snapshot.view.disks
     for node in config.nodes.values():
         name, fault = node.name, disks.faults.get(node.id)
         problem = of_node(name)
         own_error = disks.own_error if node.id == snapshot.view.node else ""
+        effect = "groups keep running" if disks.shortage else "it takes no groups"
         if fault is HealthFault.UNWRITABLE:
-            effect = "it takes no groups"
-            if disks.shortage:
-                effect = f"groups keep running{'' if config.quorum.on_disk else ', but changes are refused'}"
+            if disks.shortage and not config.quorum.on_disk:
+                effect += ", but changes are refused"
             yield problem(
                 code="disk-full",
                 summary=f"the data directory of {name} is full or read-only",
                 cause="; ".join(filter(None, (own_error, effect))),
                 next_step=f"Free space in its file system on {name}, or make it writable. The node recovers by itself.",
+            )
+        elif fault is HealthFault.EXHAUSTED:
+            yield problem(
+                code="service-exhausted",
+                summary=f"the cluster service of {name} has run out of file descriptors or memory",
+                cause="; ".join(filter(None, (own_error, effect))),
+                next_step=f"Check LimitNOFILE, fs.file-max and the free memory on {name}. The node recovers by itself.",
+            )
+        elif fault is HealthFault.WRITE_ERROR:
+            yield problem(
+                code="disk-error",
+                summary=f"writes to the data directory of {name} fail",
+                cause="; ".join(filter(None, (own_error, effect))),
+                next_step=f"Run status on {name} for the error. Check its kernel log and the directory's permissions.",
             )
         elif fault is HealthFault.STUCK:
             yield problem(
@@ -49,8 +63,8 @@ def waits_for_disks(snapshot: Snapshot) -> str:
     config, view = snapshot.config, snapshot.view
     if config.quorum.on_disk or config.fencing_required or view.tie:
         return ""
-    if view.disks.shortage:
-        names = joined([config.node_name(node) for node in sorted(view.disks.shortage)])
+    if full := [node for node in view.disks.shortage if view.disks.faults[node] is HealthFault.UNWRITABLE]:
+        names = joined([config.node_name(node) for node in sorted(full)])
         return f"If it stays so, free disk space on {names}, so that the failure can be recorded."
     if slow := view.disks.slow_ms.keys() & config.voters:
         names = joined([config.node_name(node) for node in sorted(slow)])

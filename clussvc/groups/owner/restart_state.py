@@ -6,13 +6,14 @@ It holds only what the core already knew. The new process continues as if the ol
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, TypeVar
 
 from clussvc.groups.resources.monitor_pool import MonitorState, SavedMonitors
 from clussvc.groups.resources.restart_policy import RestartBackoff
 from clussvc.groups.resources.state_machine import LocalFailure, LocalResource
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
 
@@ -32,6 +33,8 @@ class RestartState:
     leases_until_ms: Mapping[NodeId, int]
     monitors: SavedMonitors
     resources: Mapping[GroupId, Mapping[ResourceId, LocalResource]]
+    serving_problems: Mapping[ResourceId, Mapping[str, Text]] = field(default_factory=dict)
+    """Why running resources do not serve, by key. Their monitors report only changes."""
 
 
 _T = TypeVar("_T", MonitorState, LocalResource, RestartBackoff, LocalFailure)

@@ -11,7 +11,7 @@ COMPONENTS: Final = {
     "networks": "InterfacesChanged HealthProbed SetPeers PeerMoved PingNetworks",
     "log": "Propose Committed ProposalFailed LeadershipChanged ConfigInstalled AddLogMember RemoveLogMember",
     "quorum": "DiskLeaseRenewed DiskLost YieldDisk SeekQuorumDisk ReleaseQuorumDisk QueryWitness WitnessAnswered"
-    " SwitchLog",
+    " PingWitness WitnessPinged SwitchLog",
     "resources": "CommandMonitor MonitorReported ResourcesReported StartMonitor StopMonitor",
     "fencing": "FenceNode FenceFinished FenceSelf UnfenceSelf UnfenceFinished",
     "commands": "CommandArrived Reply",

@@ -87,6 +87,8 @@ class ServerHealth:
             raise ClusterError("not-alive", f"{problem}: {answer}")
         if is_loading and is_starting and now_ms - self._healthy_ms < QUIET_START_MS:
             return False
+        if is_loading and not is_starting:
+            self._resource.report_serving(condition.code, f"{_SUMMARIES[condition]} ({answer})")
         self._resource.raise_warning(condition.code, f"{_SUMMARIES[condition]}: {answer}")
         return not (is_loading and is_starting)
 
@@ -114,6 +116,8 @@ class ServerHealth:
             raise
         if not self._is_confirmed:
             self.clear()
+        if is_alive and (self._last is None or self._last.condition is not Condition.LOADING):
+            self._resource.report_serving(Condition.LOADING.code, "")
         return is_alive
 
     def _is_saturated(self, endpoint: tuple[str, int], *, is_silent: bool) -> bool:

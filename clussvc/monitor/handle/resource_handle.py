@@ -24,6 +24,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     RESTART_PENDING_KEY,
     RESTART_PENDING_PREFIX,
+    SERVING_LEVEL,
     LogLevel,
     ReloadFailed,
     ResourceSpec,
@@ -41,6 +42,7 @@ from clussvc.monitor.handle.limits import ProcessLimits
 from clussvc.monitor.handle.permit import RunPermit
 from clussvc.monitor.handle.processes import ResourceProcesses
 from clussvc.monitor.handle.reporter import Reporter
+from clussvc.monitor.handle.serving import ServingReporter
 from clussvc.monitor.handle.sink import HandleSink
 from clussvc.monitor.handle.watched_fds import WatchedFds
 from clussvc.monitor.isolation import arguments
@@ -113,6 +115,7 @@ class ResourceHandle:
         self._permit = RunPermit(gate, pool)
         self._reporter = Reporter(self.id, sink)
         self._notices = NoticeLimiter(self.id, sink.noticed, self._reporter.log)
+        self._serving = ServingReporter(self.id, sink.noticed)
         self._fds = WatchedFds(self.id, sink, self._reporter, self.raise_warning)
         self._limits = ProcessLimits(self.id, cgroups)
         self._processes = ResourceProcesses(
@@ -153,6 +156,7 @@ class ResourceHandle:
         self.is_waiting = False
         self._printed_before_run = self._resource_log.printed_bytes()
         self._notices.begin_run()
+        self._serving.begin_run()
         self.server_health.clear()
         self.suspended = False
         self.replica_name = ""
@@ -233,6 +237,7 @@ class ResourceHandle:
         self._current_providers = tuple(known.get(provider.name, provider) for provider in spec.providers)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
+        self._level = spec.level
         self._reporter.send_disk_protection(spec.level)
 
     def _update_identity(self, spec: ResourceSpec) -> None:
@@ -389,6 +394,12 @@ class ResourceHandle:
     def clear_lasting_warning(self, key: str) -> None:
         """Withdraw a warning even if this run has not raised it."""
         self._notices.clear_lasting_warning(key)
+
+    def report_serving(self, key: str, problem: str, *, at_least_ms: int = 0, at_most_ms: int | None = None) -> None:
+        at_least_ms = arguments.age_ms("at_least_ms", at_least_ms)
+        at_most_ms = None if at_most_ms is None else arguments.age_ms("at_most_ms", at_most_ms)
+        if self._level >= SERVING_LEVEL and self._serving.observe(key, problem, at_least_ms, at_most_ms):
+            self._reporter.pace()
 
     def report_disk_protection(self, protected: bool) -> None:
         self._reporter.note_disk_protection(protected)

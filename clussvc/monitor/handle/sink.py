@@ -10,6 +10,7 @@ from clussvc.model.monitor_messages import (
     LogLevel,
     PropertyValue,
     ResourceNotice,
+    ServingChanged,
 )
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.resources.server_tls import ServerIdentity
@@ -23,8 +24,8 @@ class HandleSink(Protocol):
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
         """Write to the service log."""
 
-    def noticed(self, notice: ResourceNotice) -> None:
-        """Report a warning, an event or a failed reload."""
+    def noticed(self, notice: ResourceNotice | ServingChanged) -> None:
+        """Report a warning, an event, a failed reload, or whether the resource serves."""
 
     def lease_runs(self) -> bool:
         """Return whether the node holds its lease."""

@@ -62,6 +62,12 @@ def check_duration(name: str, value: object) -> None:
         raise wrong(name, value, "a number of milliseconds")
 
 
+def age_ms(name: str, value: float) -> int:
+    """Return a number of milliseconds as an integer from 0 to one day."""
+    check_duration(name, value)
+    return int(max(0, min(value, 86_400_000)))
+
+
 def check_function(name: str, value: object) -> None:
     """Check a callback."""
     if not callable(value):

@@ -21,6 +21,7 @@ from dataclasses import replace
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.serving import CommitsWait
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.sentences.replay_backlog import describe_backlog
@@ -29,6 +30,7 @@ from clussvc.plugin.sdk.errors import describe_error
 from clussvc.plugin.types.base import Copies, Resource
 from clussvc.state.replication.acknowledgers import Acknowledgers
 from clussvc.state.replication.backlog import Backlogs
+from clussvc.state.replication.commit_wait import CommitWatch
 from clussvc.state.replication.durability import CommitRule, SyncSet, commit_rule, eligible, next_step
 from clussvc.state.replication.replica_lag import Observation, ReplicationProgress, ReplicaTracker
 from clussvc.state.replication.statuses import Wording, replica_statuses
@@ -45,6 +47,7 @@ REPLAY_LATE_MS: Final = 3_000
 RECORD_EVERY_S: Final = 1.0
 """How often a new position is written to the Raft log."""
 LAST_RECORD_TIMEOUT_S: Final = 0.3
+COMMITS_KEY: Final = "commits"
 
 
 def recorded_set(copies: Copies) -> SyncSet:
@@ -91,6 +94,7 @@ class SyncSetKeeper(ABC):
         self._progress = ReplicationProgress()
         self._replay: dict[str, tuple[int, int]] = {}
         self._backlogs = Backlogs()
+        self._commits = CommitWatch(monotonic_ms())
         self._alerts = ReplicaAlerts(resource)
         self._statuses: list[ReplicaStatus] = []
         self._recorded: WalPosition | None = None
@@ -151,6 +155,9 @@ class SyncSetKeeper(ABC):
     def start(self) -> None:
         """Start the keeper's thread, after ``apply_recorded_rule``."""
         self._followers.restart_clock(monotonic_ms())  # No replica could connect before now.
+        # Clients cannot commit until the first poll finds the replicas, even if the resource is online by then.
+        self._commits = CommitWatch(monotonic_ms())
+        self._report_commits(Observation(written=0))
         self._thread.start()
 
     def stop(self) -> None:
@@ -180,6 +187,7 @@ class SyncSetKeeper(ABC):
                 # The replicas get their usual time to reappear, from now on.
                 self._followers, self._interrupted = ReplicaTracker(now_ms=monotonic_ms()), False
                 self._status_at_s, self._recorded = 0.0, None
+                self._commits = CommitWatch(monotonic_ms())
                 fast_until_s = time.monotonic() + FAST_POLL_PERIOD_S
             try:
                 pause_s = 0.0 if self.step() else self._poll_interval_s(fast_until_s)
@@ -269,6 +277,7 @@ class SyncSetKeeper(ABC):
         observed = self.observe_replicas()
         if self._interrupted:
             return True  # The observation may be from before the suspension.
+        self._report_commits(observed)
         if (wanted := (self.mode, self._resource.excluded_nodes)) != (self._mode, self._alerts.excluded):
             (self._mode, self._alerts.excluded), self._status_at_s = wanted, 0.0
         if self._has_set_rule and not observed.has_rule and self._rule.count:
@@ -297,6 +306,22 @@ class SyncSetKeeper(ABC):
             self._agreed, self._proposed, self._status_at_s = recorded_set(answer), None, 0.0
             self._is_answered = True
         return step is not None
+
+    def _report_commits(self, observed: Observation) -> None:
+        """Count the time in which commits wait for a replica as downtime."""
+        now_ms = monotonic_ms()
+        blocked = self._commits.poll(self._rule, observed, now_ms)
+        if self._stopping.is_set():
+            return
+        if blocked is None:
+            self._resource.report_serving(COMMITS_KEY, "")
+            return
+        self._resource.report_serving(
+            COMMITS_KEY,
+            CommitsWait(replicas=blocked.replicas),
+            at_least_ms=now_ms - blocked.latest_ms,
+            at_most_ms=now_ms - blocked.earliest_ms,
+        )
 
     def _view(self, observed: Observation) -> ReplicationView:
         """Classify the replicas after a poll, and report their incidents."""

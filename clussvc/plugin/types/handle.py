@@ -292,6 +292,14 @@ class Resource(Protocol):
     def clear_warning(self, key: str) -> None:
         """Withdraw the warning with this key, if it is raised."""
 
+    def report_serving(self, key: str, problem: str, *, at_least_ms: int = 0, at_most_ms: int | None = None) -> None:
+        """Report why clients are not served although the resource runs, or with an empty ``problem`` that they are.
+
+        Call it after every observation, with one key for each kind. Until the key has no problem any more, the group
+        counts as down in status and availability. Nothing is restarted or moved. The problem has lasted ``at_least_ms``
+        and ``at_most_ms``, by default at most since the last call without one.
+        """
+
     def report_disk_protection(self, protected: bool) -> None:
         """Report whether a paused machine that resumes is kept from writing to the disks that the type claims.
 

@@ -8,7 +8,7 @@ and R3). So the node itself must notice the fault, stop its resources and stay o
 
 **Faults** (:class:`~clussvc.model.states.HealthFault`), in the order in which they are checked:
 
-* UNWRITABLE, STUCK: writing a small file in the data directory fails or hangs.
+* UNWRITABLE, EXHAUSTED, WRITE_ERROR, STUCK: writing a small file in the data directory fails or hangs.
 * MUTE: the node cannot connect to the log leader, or to any node.
 * DEAF: its log has no leader while the other nodes have one.
 * BEHIND: the leader has been ahead for a minute, and the node has applied nothing in that time.
@@ -82,6 +82,8 @@ class NodeProbeResult:
     """Why the data directory is not writable; empty if it is."""
     stuck: bool = False
     """Whether the write hangs instead of failing."""
+    write_fault: HealthFault = HealthFault.UNWRITABLE
+    """The diagnosis of a write that fails."""
     unreachable: Mapping[NodeId, str] = field(default_factory=dict)
     """The peers that have had no connection for some time, each with the error of the last attempt."""
     clones: Mapping[NodeId, str] = field(default_factory=dict)
@@ -182,7 +184,7 @@ class NodeHealth:
 
     def _diagnose(self, contact: LogContact, now_ms: int) -> HealthFault:
         if self.probe.unwritable:
-            return HealthFault.STUCK if self.probe.stuck else HealthFault.UNWRITABLE
+            return HealthFault.STUCK if self.probe.stuck else self.probe.write_fault
         if contact.is_leader or contact.leader is None:
             return HealthFault.NONE
         if contact.leader in self.probe.unreachable:

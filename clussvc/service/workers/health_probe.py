@@ -9,16 +9,18 @@ The second thread also counts the processes of the resources, for the timing pro
 The first thread also times its writes, and restores the reserved space (:mod:`clussvc.system.space_reserve`).
 
 The file also holds the node's last sign of life (:mod:`clussvc.service.workers.sign_of_life`). In that case it is
-removed only after the next one is written.
+removed only after the next one is written. If no new file can be written, the record in the old one is replaced.
 """
 
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import threading
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -26,13 +28,14 @@ from clussvc.core.disks import are_enough_writers
 from clussvc.core.events import HealthProbed, ProcessesCounted
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.states import HealthFault
 from clussvc.model.view import LiveView
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, monitor_directory
 from clussvc.monitor.process.cgroups import MonitorCgroups
 from clussvc.monitor.process.tags import ProcessTags
 from clussvc.quorum.membership.node_health import NodeProbeResult
 from clussvc.state.nodes.lease_policy import allows_short_leases
-from clussvc.system.space_reserve import restore_reserve
+from clussvc.system.space_reserve import is_no_space, restore_reserve
 
 POLL_INTERVAL_S: Final = 0.25
 DOUBT_S: Final = 3.0
@@ -60,8 +63,8 @@ it would be given groups and fail at once.
 FILE_NAMES: Final = ("probe", "probe.2")
 
 
-def try_to_write(directory: Path, size: int, record: bytes = b"") -> str:
-    """Write and sync a new file of that size. Returns the error message, or an empty string.
+def try_to_write(directory: Path, size: int, record: bytes = b"") -> OSError | None:
+    """Write and sync a new file of that size. Returns the error, if there is one.
 
     The file is removed again. If there is a ``record``, the file starts with it and replaces the previous one instead.
     """
@@ -85,17 +88,47 @@ def try_to_write(directory: Path, size: int, record: bytes = b"") -> str:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(obsolete)
     except OSError as error:
-        return f"{directory} cannot be written: {error.strerror}"
-    return ""
+        if record:
+            _replace_record(other, record)
+        return error
+    return None
 
 
-def _reserve_problem(directory: Path) -> str:
-    """Restore the reserved space. Returns the error message, or an empty string."""
+def _replace_record(path: Path, record: bytes) -> None:
+    """Overwrite a record, which most file systems do without free space, or else remove it.
+
+    An outdated record would date the next outage too early, and give it a wrong cause.
+    """
+    try:
+        with path.open("r+b") as file:
+            file.write(record)
+            file.flush()
+            os.fdatasync(file.fileno())
+    except OSError:
+        with contextlib.suppress(OSError):
+            path.unlink()
+
+
+def _reserve_error(directory: Path) -> OSError | None:
+    """Restore the reserved space. Returns the error, if there is one."""
     try:
         restore_reserve(directory)
     except OSError as error:
-        return f"{directory} cannot be written: {error.strerror}"
-    return ""
+        return error
+    return None
+
+
+def diagnose_write(directory: Path, error: OSError | None) -> NodeProbeResult:
+    """Return what the error of a test write says about the node."""
+    if error is None:
+        return NodeProbeResult()
+    if error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOMEM):
+        fault = HealthFault.EXHAUSTED
+    elif is_no_space(error) or error.errno == errno.EROFS:
+        fault = HealthFault.UNWRITABLE
+    else:
+        fault = HealthFault.WRITE_ERROR
+    return NodeProbeResult(unwritable=f"{directory} cannot be written: {error.strerror}", write_fault=fault)
 
 
 def _seems_full(directory: Path) -> bool:
@@ -152,7 +185,8 @@ class HealthProber:
         self._count_due_s = 0.0
         self._is_replaceable = is_replaceable
         self._record_due = threading.Event()
-        self._unwritable = ""
+        self._written = NodeProbeResult()
+        """The result of the last test write."""
         self._began_s: float | None = None
         """When the current write began."""
         self._last_write_hung = False
@@ -166,8 +200,8 @@ class HealthProber:
 
     def first_check(self) -> NodeProbeResult:
         """Check the disk once, before the node asks to be admitted. Blocks on the disk."""
-        self._unwritable = try_to_write(self._directory, JOINING_BYTES)
-        return NodeProbeResult(unwritable=self._unwritable)
+        self._written = diagnose_write(self._directory, try_to_write(self._directory, JOINING_BYTES))
+        return self._written
 
     def start(self) -> None:
         """Start both threads."""
@@ -194,15 +228,15 @@ class HealthProber:
     def _write(self) -> None:
         while not self._stopping.is_set():
             member = self._is_member()
-            before = self._unwritable
-            self._unwritable = self._write_once(MEMBER_BYTES if member else JOINING_BYTES) or _reserve_problem(
-                self._directory
-            )
-            if self._unwritable != before:
+            before, began_s = self._written, time.monotonic()
+            error = self._write_once(MEMBER_BYTES if member else JOINING_BYTES) or _reserve_error(self._directory)
+            self._written = diagnose_write(self._directory, error)
+            if self._written != before:
                 self._due.set()
-            pause_s = WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S
+            interval_s = WRITE_INTERVAL_S if member and error is None else WRITE_RETRY_S
             suspect = self._stays_stuck() or (self._slow_from_s is not None and not self.slow_sync_ms)
-            next_s = time.monotonic() + (POLL_INTERVAL_S if suspect else pause_s)
+            # The interval includes the write, because it is also the error bound of the sign of life.
+            next_s = max(time.monotonic() + POLL_INTERVAL_S, began_s + (0 if suspect else interval_s))
             while self._await_record(next_s):
                 self._record_due.clear()
                 stopping = self._stopping.is_set()
@@ -221,9 +255,9 @@ class HealthProber:
                 return False
         return True
 
-    def _write_once(self, size: int) -> str:
+    def _write_once(self, size: int) -> OSError | None:
         began_s = self._began_s = time.monotonic()
-        problem = try_to_write(self._directory, size, self._record())
+        error = try_to_write(self._directory, size, self._record())
         now_s = time.monotonic()
         self._last_write_hung = now_s - began_s > STUCK_S
         self._began_s = None
@@ -233,7 +267,7 @@ class HealthProber:
             self._slow_from_s = self._slow_from_s or began_s
             if now_s - self._slow_from_s >= SLOW_FOR_S:
                 self.slow_sync_ms = round(1000 * (now_s - began_s))
-        return problem
+        return error
 
     def _poll(self) -> None:
         reported: NodeProbeResult | None = None
@@ -247,13 +281,14 @@ class HealthProber:
             began_s = self._began_s
             stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
             stuck = stuck or self._stays_stuck()
+            written = self._written
             reason = (
                 f"a write to {self._directory} has not finished for more than {STUCK_S:.0f} s"
                 if stuck
-                else self._unwritable
+                else written.unwritable
             )
             unreached = {NodeId(node): problem for node, problem in self._unreached().items()}
-            result = NodeProbeResult(unwritable=reason, stuck=stuck, unreachable=unreached, clones=self._clones())
+            result = replace(written, unwritable=reason, stuck=stuck, unreachable=unreached, clones=self._clones())
             if unreached or began_s is not None:
                 changed_s = time.monotonic()
             if result != reported:

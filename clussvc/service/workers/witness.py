@@ -25,6 +25,7 @@ from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import is_daemon_url, is_store_url
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
+from clussvc.service.workers.witness_pinger import WitnessPinger
 from clussvc.system.threads import in_thread
 
 if TYPE_CHECKING:
@@ -32,6 +33,9 @@ if TYPE_CHECKING:
 
 CHECK_S = 5.0
 """Interval between checks, and how long a stop waits for a hung share."""
+
+SILENT_MS = 2_000
+"""A check that fails after this long has got no answer, as opposed to a refusal."""
 
 CLAIM_S = 1.0
 """How long after a request a share is not checked, because a claim may follow and would have to wait."""
@@ -92,6 +96,7 @@ class WitnessManager:
         self._cluster = cluster
         self._writer = writer
         self._notify = notify
+        self.pinger = WitnessPinger(notify)
         self._wake = threading.Condition()
         self._witness: Witness | None = None
         self._request: QueryWitness | None = None
@@ -117,6 +122,7 @@ class WitnessManager:
 
     def stop(self) -> None:
         """Stop the thread. If it hangs on the share, it is abandoned until the process exits."""
+        self.pinger.ping(None)
         with self._wake:
             self._stopping = True
             self._wake.notify()
@@ -216,12 +222,17 @@ class WitnessManager:
     def _timed_check(self, witness: Witness) -> WitnessChecked:
         began_s = time.monotonic()
         problem = self._check(witness)
-        return WitnessChecked(problem=problem, response_ms=0 if problem else round(1000 * (time.monotonic() - began_s)))
+        taken_ms = round(1000 * (time.monotonic() - began_s))
+        if not problem:
+            return WitnessChecked(problem="", response_ms=taken_ms)
+        return WitnessChecked(problem=problem, silent_ms=taken_ms if taken_ms >= SILENT_MS else 0)
 
     @contextmanager
     def _reporting_delay(self, witness: Witness) -> Iterator[None]:
         """Report the witness as unreachable if the block hangs, as it may for minutes on a dead file server."""
-        late = WitnessChecked(problem=f"{witness.path} has not responded for {CHECK_S:.0f} s")
+        late = WitnessChecked(
+            problem=f"{witness.path} has not responded for {CHECK_S:.0f} s", silent_ms=round(1000 * CHECK_S)
+        )
         alarm = threading.Timer(CHECK_S, self._notify, (late,))
         alarm.daemon = True
         alarm.start()

@@ -231,7 +231,7 @@ class World:
             properties=self.properties,
             excluded_nodes={},
             tell_copies=self.tell_copies,
-            **dict.fromkeys(("remember", "report_event", "raise_warning", "clear_warning"), ignore),
+            **dict.fromkeys(("remember", "report_event", "raise_warning", "clear_warning", "report_serving"), ignore),
         )
         self.leadership = Leadership(resource)
         down = frozenset(name for name in self.agreed if not self.servers[name].up)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import subprocess
 import sys
@@ -19,6 +20,7 @@ from clussvc.service.workers.health_probe import (
     JOINING_BYTES,
     MEMBER_BYTES,
     HealthProber,
+    diagnose_write,
     others_can_write,
     try_to_write,
 )
@@ -40,14 +42,32 @@ print(try_to_write(folder / "run", {MEMBER_BYTES}))
 
 
 def test_the_probe_file_is_removed(tmp_path: Path) -> None:
-    assert try_to_write(tmp_path / "run", JOINING_BYTES) == ""
+    assert try_to_write(tmp_path / "run", JOINING_BYTES) is None
     assert list((tmp_path / "run").iterdir()) == []
 
 
 def test_a_file_in_the_way_is_named(tmp_path: Path) -> None:
     (tmp_path / "run").write_text("")
 
-    assert str(tmp_path / "run") in try_to_write(tmp_path / "run", MEMBER_BYTES)
+    result = diagnose_write(tmp_path / "run", try_to_write(tmp_path / "run", MEMBER_BYTES))
+
+    assert str(tmp_path / "run") in result.unwritable
+
+
+@pytest.mark.parametrize(
+    ("number", "fault"),
+    [
+        (errno.ENOSPC, HealthFault.UNWRITABLE),
+        (errno.EDQUOT, HealthFault.UNWRITABLE),
+        (errno.EROFS, HealthFault.UNWRITABLE),
+        (errno.EMFILE, HealthFault.EXHAUSTED),
+        (errno.ENOMEM, HealthFault.EXHAUSTED),
+        (errno.EIO, HealthFault.WRITE_ERROR),
+        (errno.EACCES, HealthFault.WRITE_ERROR),
+    ],
+)
+def test_only_a_full_or_read_only_disk_is_called_so(tmp_path: Path, number: int, fault: HealthFault) -> None:
+    assert fault is diagnose_write(tmp_path, OSError(number, os.strerror(number))).write_fault
 
 
 @pytest.mark.namespaces
@@ -63,9 +83,9 @@ def test_a_nearly_full_disk_suffices_for_a_member_but_not_for_joining(tmp_path: 
     )
     assert done.returncode == 0, done.stderr
     member, newcomer, read_only = done.stdout.splitlines()
-    assert member == "''"
-    assert newcomer.endswith("No space left on device")
-    assert read_only.endswith("Read-only file system")
+    assert member == "None"
+    assert "No space left on device" in newcomer
+    assert "Read-only file system" in read_only
 
 
 def test_a_hung_write_and_its_recovery_are_detected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,5 +1,6 @@
 """The last sign of life, written by the health probe and read by the next service process."""
 
+import errno
 import os
 from types import SimpleNamespace
 
@@ -75,3 +76,29 @@ def test_torn_outdated_and_future_records_are_ignored(tmp_path):
     assert read(tmp_path).began_ms == -59_000
     assert read(tmp_path, boot=4) is None
     assert read(tmp_path, wall_s=50) is None
+
+
+def failing(number):
+    def fail(*_):
+        raise OSError(number, os.strerror(number))
+
+    return fail
+
+
+def test_the_record_stays_current_on_a_full_disk(tmp_path, monkeypatch):
+    write(tmp_path, 100)
+    withdrawn = SignOfLife(clock(130), 3, lambda: OpenOutage(began_ms=1_000, because="it withdrew"), lambda: True)
+    monkeypatch.setattr(os, "write", failing(errno.ENOSPC))
+
+    assert try_to_write(tmp_path, MEMBER_BYTES, withdrawn.compose())
+
+    assert OpenOutage(began_ms=-29_000, because="it withdrew") == read(tmp_path, machine_up_ms=99_000)
+
+
+def test_a_record_that_cannot_be_replaced_is_removed(tmp_path, monkeypatch):
+    write(tmp_path, 100)
+    monkeypatch.setattr(os, "fdatasync", failing(errno.EIO))
+
+    assert try_to_write(tmp_path, MEMBER_BYTES, SignOfLife(clock(130), 3, lambda: None, lambda: True).compose())
+
+    assert read(tmp_path) is None

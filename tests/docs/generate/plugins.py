@@ -72,7 +72,7 @@ _RESOURCE_MEMBERS = {
         suspend_left_ms lease_overdue_ms peer_addresses primary_address""",
     "Properties and dependencies": "properties provider providers",
     "Reporting": """log_information log_warning log_error raise_warning clear_warning report_health report_event
-        report_progress failed""",
+        report_serving report_progress failed""",
     "Processes and waiting": """start_process run last_output stop_processes stop_left_ms report_kill wait_until
         watch_fd unwatch_fd""",
     "For types only": "remember forget report_waiting limit_processes report_memory_kills tell_copies "

@@ -10,7 +10,7 @@ from msgspec.inspect import type_info
 
 from clussvc.model.config import Config
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_MIN
-from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
+from clussvc.model.monitor_messages import SERVING_LEVEL, MonitorCommand, MonitorReport, ServingChanged
 from clussvc.model.objects.fence_devices import FenceDevice
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.networks import Network
@@ -96,6 +96,8 @@ def test_every_level_but_the_newest_is_pinned():
 
 def test_the_protocol_version_changes_with_what_is_handed_over(rewrite):
     classes = (Handover, Ping, Pong, *typing.get_args(MonitorCommand), *typing.get_args(MonitorReport))
+    if max(RELEASED_LEVELS) < SERVING_LEVEL:  # Monitors send it only at a level at which no released service runs.
+        classes = tuple(cls for cls in classes if cls is not ServingChanged)
     today = sorted({line for cls in classes for line in lines_of(tag_of(cls), cls)})
     pinned = HERE / f"handover-{PROTOCOL_VERSION}.txt"
     if rewrite and PROTOCOL_VERSION not in RELEASED_PROTOCOLS:

@@ -25,6 +25,9 @@ class Checked:
     def clear_warning(self, key):
         self.warnings.pop(key, None)
 
+    def report_serving(self, key, problem):
+        self.problem = problem
+
     def check_later(self, *report, **options):
         self.now_ms += LIMIT_MS
         return self.health.run(None, lambda: self.health.report(*report, **options))
@@ -82,3 +85,12 @@ def test_a_silent_server_is_busy_only_while_it_serves_clients(monkeypatch):
             assert checked.health.run(server, times_out)
             with pytest.raises(ClusterError, match="no progress"):
                 checked.health.run(server, times_out)
+
+
+def test_a_running_server_does_not_serve_while_it_loads():
+    checked = Checked()
+    assert checked.check_later("loading", "10 %")
+    assert "10 %" in checked.problem
+
+    assert checked.health.run(None, lambda: True)
+    assert not checked.problem

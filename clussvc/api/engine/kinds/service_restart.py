@@ -15,6 +15,7 @@ from clussvc.api.engine.kind import Kind, Plan, Planner, Step
 from clussvc.api.engine.leftovers import TEMPORARY_CHANGE
 from clussvc.api.engine.run import Run
 from clussvc.api.support.arguments import assigned
+from clussvc.model.user_input.phrases import joined
 from clussvc.model.win32 import Win32
 
 LONG_LEASE_PROFILE: Final = "wan"
@@ -24,6 +25,8 @@ REQUEST_EXPIRY_S: Final = 3.0
 """How long a node may still act on the last request to restart."""
 RETURN_S: Final = 12.0
 """A node that is away for longer has lost even the long lease."""
+SHORTENING_S: Final = 20.0
+"""The long leases run out well within this time, unless a node has stopped sending heartbeats."""
 _NO_PROCESS: Final = "-"
 """An id that no process has, so that the node neither restarts nor checks whether it could."""
 
@@ -92,6 +95,20 @@ def restore_lease(run: Run) -> None:
     except Failed as failed:
         remedy = f"Failovers may be slow until you run: cluster config set {lease['name']}={lease['before']}"
         raise Failed(failed.status, f"The lease was not reverted. {failed.message} {remedy}", failed.code) from failed
+    _await_short_lease(run, state["node"])
+
+
+def _await_short_lease(run: Run, node: str) -> None:
+    """Wait until failures are detected as fast as before. Each node first lets its long leases run out."""
+
+    def poll() -> Outcome:
+        slow_nodes = run.call(api.upkeep.restart(node, _NO_PROCESS)).get("long_leases")
+        if not slow_nodes:
+            return Outcome(WaitState.DONE)
+        return Outcome(WaitState.PENDING, f"failovers are slow until the long lease of {joined(slow_nodes)} has ended")
+
+    with contextlib.suppress(Failed):
+        run.wait(poll, SHORTENING_S)
 
 
 def _await_return(run: Run, node: str) -> None:

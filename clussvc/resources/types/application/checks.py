@@ -209,6 +209,8 @@ class ProgramChecks:
         for failure in self._attempts.repeat(check, self._stopping, interval_s, judge):
             self._timed_out[name] = is_timeout(failure)
             self._attempts.note(name, failure if passed.is_set() else "")
+            if passed.is_set() or not failure:
+                self._attempts.report_serving(name, failure)
             if not failure:
                 failures = 0
                 report("")

@@ -9,12 +9,16 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.serving import CheckFails
 from clussvc.model.resources.conditions import FAILED_ATTEMPT
+from clussvc.model.resources.failures import is_timeout
+from clussvc.plugin import masking
 from clussvc.plugin.sdk.sockets.check_socket import ANSWER_WITHIN_S, CheckSocket
 from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.health.check import Check
 
 RESUME_POLL_S: Final = 0.05
+FAILURE_LENGTH_MAX: Final = 300
 
 
 @dataclass(slots=True, eq=False)
@@ -33,6 +37,8 @@ class Attempts:
     def __init__(self, resource: Resource) -> None:
         self._resource = resource
         self._resumes = 0
+        self._latest = threading.local()
+        """The start of the last attempt in each check's thread."""
         self._socket = CheckSocket(resource.run_folder.parent, resource.id)
         self._changed = threading.Condition()
         self._schedules: list[_Schedule] = []
@@ -101,6 +107,7 @@ class Attempts:
                 with self._changed:
                     schedule.began_s, schedule.failure = began_s, failure
                     self._changed.notify_all()
+                self._latest.began_s = began_s
                 yield failure
                 check.pause(schedule.wake, began_s + interval_s() - time.monotonic())
 
@@ -140,6 +147,13 @@ class Attempts:
             self._resource.clear_warning(key)
         else:
             self._resource.raise_warning(key, f"an attempt of its {name} has failed: {failure}")
+
+    def report_serving(self, name: str, failure: str) -> None:
+        """Count the time from a failed attempt to the next successful one as downtime."""
+        problem = failure and CheckFails(check=name, failure=masking.head(failure, FAILURE_LENGTH_MAX))
+        # An attempt that timed out was not served from its start on.
+        at_least_ms = round(1000 * (time.monotonic() - self._latest.began_s)) if is_timeout(failure) else 0
+        self._resource.report_serving(name, problem, at_least_ms=at_least_ms)
 
     def _may_check(self) -> bool:
         return self._resource.may_serve and not self._resource.suspended

@@ -225,7 +225,8 @@ class HealthCheck(ResourceType):
         """Apply Rise and Fall to the results. It continues after a failure, which maintenance mode may ignore."""
         rise, fall = (int(str(check.values[name])) for name in ("Rise", "Fall"))
         has_failed = self.resource.reason is StateChangeReason.RESTART
-        checks_the_node = self.resource.instance and not self._checks_a_service()
+        checks_a_service = self._checks_a_service()
+        checks_the_node = self.resource.instance and not checks_a_service
         period_ms = int(str(check.values.get("StartPeriod", 0 if checks_the_node else START_PERIOD_MS)))
         interval_s = int(str(check.values["Interval"])) / 1000
         counts_from_s = time.monotonic() + (0 if has_failed else period_ms / 1000)
@@ -235,6 +236,8 @@ class HealthCheck(ResourceType):
             if failure and not started and time.monotonic() < counts_from_s:
                 continue
             self._attempts.note("check", failure if started else "")
+            if checks_a_service and (started or not failure):
+                self._attempts.report_serving("check", failure)
             passes, failures = (0, failures + 1) if failure else (passes + 1, 0)
             # A retry ends at its first failure, so that the next one reads the current properties.
             if failures == (1 if has_failed and not started else fall):

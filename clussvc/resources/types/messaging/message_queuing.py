@@ -221,6 +221,7 @@ class MessageQueuing(ServerType):
         done = self._ask("rabbitmq-diagnostics", "check_local_alarms")
         if not done.status:
             self.resource.clear_warning("full")
+            self.resource.report_serving("full", "")
         elif " alarm" in done.output:
             reason = (
                 f"the broker is full and accepts no messages ({done.output.splitlines()[-1]}): free some space, "
@@ -229,6 +230,7 @@ class MessageQueuing(ServerType):
             if self.number("FailIfFull"):
                 raise ClusterError("queue-full", f"{reason} with FailIfFull=0")
             self.resource.raise_warning("full", reason)
+            self.resource.report_serving("full", "the broker is full and accepts no messages")
         else:
             answer = done.output.partition("\n")[0].rstrip(".")
             self.resource.report_health(Condition.LOCKED_OUT, f"{answer}. Check .erlang.cookie in Folder")

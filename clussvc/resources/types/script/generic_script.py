@@ -69,7 +69,7 @@ after ``terminate``.
 ALIVE_WHILE_STOPPED: Final = "is_alive of the script returns true although everything was stopped"
 KNOWN_PROPERTIES: Final = "KNOWN_PROPERTIES"
 """The optional global in which a script lists the names of its properties."""
-_NOTICES: Final = ("raise_warning", "clear_warning", "report_event")
+_NOTICES: Final = ("raise_warning", "clear_warning", "report_event", "report_serving")
 
 
 class ScriptResource:

@@ -27,7 +27,7 @@ from clussvc.plugin.sdk.foreign_processes import having_open
 from clussvc.plugin.sdk.paths import on_disk, private_run_directory
 from clussvc.plugin.sdk.server import ServerType, Values, items
 from clussvc.plugin.sdk.server_checks import rejection
-from clussvc.plugin.types.base import Process, Resource
+from clussvc.plugin.types.base import Process, Resource, update_warning
 from clussvc.plugin.types.config_check import CANNOT_CHECK, Trial
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.vm import disks as qemu_disks
@@ -353,11 +353,13 @@ class VirtualMachine(ServerType):
 
     def _report(self, status: str) -> None:
         if status == "running":
-            self.resource.clear_warning("paused")
+            problem = ""
         elif status == "io-error":
-            self.resource.raise_warning("paused", "the guest is paused until a full or failing disk can be written")
+            problem = "the guest is paused until a full or failing disk can be written"
         else:
-            self.resource.raise_warning("paused", f"the guest is not running (QEMU reports {status!r})")
+            problem = f"the guest is not running (QEMU reports {status!r})"
+        update_warning(self.resource, "paused", problem)
+        self.resource.report_serving("paused", problem)
 
     def _probe(self) -> None:
         host, _, port = self.text("Probe").rpartition(":")

@@ -116,6 +116,8 @@ class Inspector:
         self._failed_commits = self._failed_commits + 1 if obstacle else 0
         is_lasting = self._failed_commits >= FAILED_COMMITS_REPORTED
         update_warning(self._resource, CANNOT_COMMIT, obstacle if is_lasting else "")
+        if is_lasting or not obstacle:
+            self._resource.report_serving(CANNOT_COMMIT, obstacle)
 
     def _check_tables(self) -> None:
         tables = self._scanner.scan()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from clussvc.model.facts.fact import Fact
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT
 from clussvc.plugin.data_warnings import list_names
 from clussvc.plugin.types.base import update_warning
@@ -42,6 +43,22 @@ where waiting.pid in (select pid from pg_locks where not granted and mode = 'Row
 WRAPAROUND: Final = "select datname from pg_database where age(datfrozenxid) >= 2147483647 - 3000000"
 
 
+class TableLocked(Fact, code="table-locked"):
+    """Writes to a PostgreSQL table wait for the lock of another session or of a prepared transaction."""
+
+    wait_ms: int
+    pid: int
+    user: str
+    state: str
+
+    def wording(self) -> str:
+        problem = f"writes have waited more than {self.wait_ms / 1000:g} s for a table lock of"
+        if not self.pid:
+            return f"{problem} a prepared transaction. Finish it; see pg_prepared_xacts"
+        remedy = f"Let it finish, or run SELECT pg_terminate_backend({self.pid})"
+        return f"{problem} session {self.pid} ({self.user}, {self.state}). {remedy}"
+
+
 def commit_obstacles(session: SqlSession, lock_wait_s: float = LOCK_WAIT_S) -> Iterator[str]:
     """Yield each obstacle with its remedy. A read-only database beside writable ones is taken to be intended."""
     sources = {row[0]: row[1] for row in session.query(DATABASES)}
@@ -50,11 +67,7 @@ def commit_obstacles(session: SqlSession, lock_wait_s: float = LOCK_WAIT_S) -> I
     if sources and all(sources.values()):
         yield f"{READ_ONLY} was switched on by {list_names(set(sources.values()))}. Reset it there"
     for pid, user, state in session.query(BLOCKERS.format(wait_s=lock_wait_s)):
-        problem = f"writes have waited more than {lock_wait_s:g} s for a table lock of"
-        if pid:
-            yield f"{problem} session {pid} ({user}, {state}). Let it finish, or run SELECT pg_terminate_backend({pid})"
-        else:
-            yield f"{problem} a prepared transaction. Finish it; see pg_prepared_xacts"
+        yield TableLocked(wait_ms=round(1000 * lock_wait_s), pid=int(pid or 0), user=user or "", state=state or "")
     for (database,) in session.query(WRAPAROUND):
         yield f"the transaction ids are used up. End old transactions, and run VACUUM in the database {database}"
 
@@ -65,9 +78,15 @@ class CommitWorker(Worker):
     interval_s = 3.0
 
     def poll(self) -> None:
-        """Raise or clear the warning."""
+        """Raise or clear the warning, and report whether clients are served."""
         session = self.server.worker(FigureWorker).session
-        if not self.server.is_primary:
-            self.server.resource.clear_warning(CANNOT_COMMIT)
-        elif session is not None:
-            update_warning(self.server.resource, CANNOT_COMMIT, next(commit_obstacles(session), ""))
+        if self.server.is_primary and session is None:
+            return
+        obstacle = next(commit_obstacles(session), "") if self.server.is_primary and session else ""
+        update_warning(self.server.resource, CANNOT_COMMIT, obstacle)
+        lock = TableLocked.within(obstacle)
+        if lock is None:
+            self.server.resource.report_serving(CANNOT_COMMIT, obstacle)
+            return
+        at_most_ms = lock.wait_ms + round(1000 * self.interval_s)
+        self.server.resource.report_serving(CANNOT_COMMIT, obstacle, at_least_ms=lock.wait_ms, at_most_ms=at_most_ms)

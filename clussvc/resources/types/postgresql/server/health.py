@@ -55,6 +55,17 @@ class WriteProbe:
         """Whether writes have made no progress for too long."""
         return time.monotonic() - self._progress_s > self._limit_s
 
+    def report_serving(self, resource: Resource) -> None:
+        """Count a stall as downtime. It began before the write that followed the last progress."""
+        if not self.is_stalled:
+            resource.report_serving("writes", "")
+            return
+        at_most_ms = round(1000 * (time.monotonic() - self._progress_s))
+        at_least_ms = max(at_most_ms - round(1000 * PROBE_EVERY_S), 0)
+        resource.report_serving(
+            "writes", "its disk completes no writes", at_least_ms=at_least_ms, at_most_ms=at_most_ms
+        )
+
     def restart_clock(self) -> None:
         """Forget the time without progress, because the server was frozen."""
         self._progress_s = time.monotonic()

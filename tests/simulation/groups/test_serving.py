@@ -1,0 +1,126 @@
+"""What an owner reports about a group whose resources run: their own problems, its pauses and its isolation."""
+
+import pytest
+
+from clussvc.core.events import WitnessChecked, WitnessPinged
+from clussvc.groups.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.model.facts.serving import OwnerCutOff, OwnerPaused, ResourceNotServing
+from clussvc.model.monitor_messages import ServingChanged
+from clussvc.model.settings import VM
+from clussvc.state.updates import ReportServing
+from tests.simulation.world import World
+
+
+@pytest.fixture
+def world():
+    with World(nodes=3, timing=VM) as made:
+        made.form()
+        yield made
+
+
+def running_group(world):
+    group = world.make_group("web", {"app": []}, on="n1")
+    world.run_until(lambda: world.online_on(group) is not None)
+    world.run_for(1_000)
+    return group
+
+
+def gaps(world):
+    updates = {proposal.request: proposal.update for proposal, _, _ in world.entries}.values()
+    return [gap for update in updates if isinstance(update, ReportServing) for gap in update.gaps]
+
+
+def lengths_ms(gap):
+    return gap.latest_ago_ms - gap.earliest_end_ago_ms, gap.earliest_ago_ms - gap.ended_ago_ms
+
+
+def report(world, problem):
+    machine = world.node("n1")
+    now_ms = machine.core._context.now_ms
+    (resource,) = world.config.resources
+    change = ServingChanged(
+        resource=resource, key="check", problem=problem, earliest_ms=now_ms, likely_ms=now_ms, latest_ms=now_ms
+    )
+    machine.monitors[DEFAULT_MONITOR].send_report(change)
+
+
+def test_a_problem_is_reported_when_it_begins_and_when_it_ends(world):
+    group = running_group(world)
+
+    report(world, "HTTP 500")
+    world.run_for(5_000)
+    report(world, "")
+    world.run_for(1_000)
+
+    began, ended = gaps(world)
+    assert (group, None) == (began.group, began.ended_ago_ms)
+    assert "HTTP 500" == ResourceNotServing.within(began.cause).problem
+    assert began.key == ended.key
+    assert 5_000 == pytest.approx(lengths_ms(ended)[0], abs=VM.heartbeat_interval_ms)
+
+
+def test_a_problem_outlasts_a_suspension(world):
+    running_group(world)
+    report(world, "HTTP 500")
+    world.run_for(1_000)
+
+    for name in ("n1", "n2", "n3"):
+        world.suspend(name)
+    world.run_for(3 * VM.lease_ms)
+    for name in ("n1", "n2", "n3"):
+        world.resume(name)
+    world.run_for(10_000)
+
+    assert [True, False, True] == [gap.ended_ago_ms is None for gap in gaps(world)]
+
+
+def test_a_pause_within_the_lease_lies_within_its_bounds(world):
+    group = running_group(world)
+
+    world.suspend("n1")
+    world.run_for(900)
+    world.resume("n1")
+    world.run_for(2_000)
+
+    (gap,) = gaps(world)
+    shortest_ms, longest_ms = lengths_ms(gap)
+    assert group == gap.group
+    assert OwnerPaused.occurs_in(gap.cause)
+    assert shortest_ms <= 900 <= longest_ms <= shortest_ms + VM.heartbeat_interval_ms
+
+
+def test_a_delay_of_the_core_alone_is_no_downtime(world):
+    running_group(world)
+
+    world.stall(world.node("n1"), 900)
+    world.run_for(3_000)
+
+    assert [] == gaps(world)
+
+
+@pytest.mark.parametrize("answers_pings", [True, False])
+def test_a_sole_voter_that_loses_the_witness_keeps_its_group_and_reports_it_as_down(answers_pings):
+    with World(nodes=2, log="raft") as world:
+        world.form()
+        world.choose_witness()
+        group = running_group(world)
+        world.crash("n2")
+        world.run_until(lambda: len(world.config.voters) == 1)
+        world.run_for(3_000)
+        machine = world.node("n1")
+        now_ms, incarnation = machine.core._context.now_ms, world.config.nodes[machine.id].incarnation
+
+        world.post(machine, WitnessChecked(problem="it rejects the credential"))
+        world.run_for(1_000)
+        assert [] == gaps(world)
+        silence = WitnessPinged(answered_ms=now_ms, unanswered_ms=now_ms + 200)
+        world.post(machine, silence if answers_pings else WitnessChecked(problem="no answer", silent_ms=800))
+        world.run_for(5_000)
+        world.post(machine, WitnessChecked(problem="", response_ms=1))
+        world.run_for(1_000)
+
+        began, ended = gaps(world)
+        assert OwnerCutOff.occurs_in(began.cause)
+        assert 6_000 == pytest.approx(lengths_ms(ended)[0], abs=300)
+        assert world.online_on(group) is not None
+        assert incarnation == world.config.nodes[machine.id].incarnation
