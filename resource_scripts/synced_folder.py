@@ -29,7 +29,7 @@ from typing import Any, NamedTuple
 import clussvc.plugin
 from clussvc.plugin.jobs import ClusterError
 from clussvc.plugin.paths import GuardedPath
-from clussvc.plugin.replication import ReplicaStatus
+from clussvc.plugin.replication import FileCopy, ReplicaStatus
 
 DEFAULTS = {"Folder": "", "Nodes": "", "Target": "{node}:{folder}", "Interval": 60}
 KNOWN_PROPERTIES = (*DEFAULTS, "User")
@@ -175,15 +175,27 @@ class Folder:
             return self.path
         return str(self.resource.Target).replace("{node}", node).replace("{folder}", self.path).rstrip("/")
 
-    def own_mark(self) -> Copy:
-        """Read this node's mark."""
+    def own_mark(self, *, asks_peers: bool = False) -> Copy:
+        """Read this node's mark. With ``asks_peers``, the error says whether another node has a copy."""
         mark = GuardedPath(self.path, MARK)
         if not mark.exists():
-            raise RuntimeError(
-                f"this node has never received the directory, or has lost it. To start with the files here, or to fill "
-                f"an empty directory from the other nodes, run 'touch {mark}'"
-            )
+            raise RuntimeError(self._describe_missing_copy(asks_peers))
         return parse_mark(mark.read_text(errors="replace"))
+
+    def _describe_missing_copy(self, asks_peers: bool) -> str:
+        node = self.resource.node_name
+        mark = shlex.quote(f"{self.path}/{MARK}")
+        touch = f"run 'touch {mark}' on {node}"
+        if asks_peers and all(map(self._has_no_mark, self.peers)):
+            return f"no node has a copy yet. To use {node}'s files, {touch}"
+        return f"{node} has no copy. To fill an empty directory from the other nodes, or to use its files, {touch}"
+
+    def _has_no_mark(self, node: str) -> bool:
+        try:
+            self.rsync("--list-only", f"{self.on(node)}/{MARK}", limit_ms=QUERY_MS)
+        except FAILURES as error:
+            return isinstance(error, FileNotFoundError)
+        return False
 
     def mark_on(self, node: str, limit_ms: int = QUERY_MS) -> Copy | None:
         """Fetch a node's mark, or return None if it has no copy."""
@@ -534,8 +546,7 @@ class Owner:
         return not old.runs and (old.receiving or self.folder.newest_change(node) <= self.copy.adopted)
 
     def _age(self, node: str) -> str:
-        copied_s = self.copied_s.get(node.casefold())
-        return f"has the copy of {_utc(copied_s)}" if copied_s else "has no copy"
+        return FileCopy(copied_ms=1000 * self.copied_s.get(node.casefold(), 0))
 
     def _warn(self, node: str, failure: str) -> None:
         if failure:
@@ -622,7 +633,7 @@ def online(resource: Any) -> None:
     if problem := _exposure(resource.properties):
         raise RuntimeError(problem)
     folder = Folder(resource)
-    folder.own_mark()
+    folder.own_mark(asks_peers=True)
     folder.act("set_up")
     owner = Owner(folder, *_newest_copy(folder).begin_run())
     folder.write_mark(owner.copy)

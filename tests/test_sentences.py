@@ -58,12 +58,10 @@ PRESENTATION = {
     "diagnostics/explain/placement.py": {"it ", "the "},
     "diagnostics/resilience.py": {" is down"},
     "patching/": {"crash loop: "},
-    "types/mirror/commands/": {"is "},
     "types/network/interface_check.py": {
         "this node",
         "error.message.replace('this node', trial.node or 'this node', 1)",
     },
-    "cluster_cli/output/overview.py": {"is "},
     "cluster_cli/commands/diagnosis/events.py": {" from ", " to "},
     # This selects the lines of a dead process's output that are logged.
     "monitor_link/post_mortem.py": {"everything was terminated", "the resource monitor"},

@@ -9,7 +9,7 @@ from typing import Final
 from benchmarks.campaign.subject import Subject, Supervised, must
 from benchmarks.mariadb import sql
 from benchmarks.mariadb.client import CommitClient, MariaDBDialect
-from clussvc.resources.types.mariadb.replication.follower import AWAITS_CLONE
+from clussvc.resources.types.mariadb.facts import AwaitsClone
 from cluster_cli.lab.lab import PREFIX, Lab, Node, Process, eventually
 from tests.lab.replicated_database import ADDRESS, GROUP, MOUNT_POINT
 
@@ -104,7 +104,9 @@ class Managed(Supervised, MariaDB):
 
     def is_protected(self) -> bool:
         """Return whether the servers replicate synchronously, and the cluster has recorded to which replica."""
-        if not self.replicates() or AWAITS_CLONE in " ".join(self.primary.cluster("status").stdout.split()):
+        if not self.replicates() or AwaitsClone(doubt="").strip() in " ".join(
+            self.primary.cluster("status").stdout.split()
+        ):
             return False
         primary, synchronous, _ = self.roles()
         status = sql.semi_sync(primary)

@@ -97,12 +97,12 @@ def _overruling_node(config: Config, primary: Resource) -> NodeId | None:
 # --- Obstacles --------------------------------------------------------------------------------------------------------
 
 
-def broken_replication(config: Config, primary: Resource, node: NodeId) -> str | None:
+def broken_replication(config: Config, primary: Resource, node: NodeId, subject: str = "") -> str | None:
     """Return the reason if the node's replica reports that it does not replicate, or cannot be reached."""
     report = running_reports(config, primary).get(node)
     if report is None or not (report.problem or report.unreachable):
         return None
-    subject = f"the replica on {config.node_name(node)}"
+    subject = subject or f"the replica on {config.node_name(node)}"
     if not report.problem:
         return f"{subject} accepts no new connection ({report.unreachable})"
     if report.backlog_ms:

@@ -183,7 +183,7 @@ def replication_of(group: Data) -> str:
         if one["in_sync"] is None:
             known = {True: " (candidate)", False: " (not a candidate)", None: ""}[one.get("candidate")]
             return f"{one['node']} replica{known}{lag}"
-        excluded = one.get("exclusion", "").removeprefix("is ").partition(",")[0]
+        excluded = one.get("exclusion_label")
         return f"{one['node']} {'in sync' if one['in_sync'] else excluded or 'out of sync'}{lag}"
 
     if "database" in group and group["parallel"]:

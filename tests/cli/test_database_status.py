@@ -15,7 +15,8 @@ from clussvc.diagnostics.rules.replication import replications
 from clussvc.diagnostics.status.report import group_report
 from clussvc.groups.replica_users import reads_delayed_replica
 from clussvc.groups.server_identity import server_identity
-from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
+from clussvc.model.facts.replicas.statuses import NotStreaming
+from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
 from clussvc.plugin.commands.output.databases import summary
@@ -98,7 +99,7 @@ def test_a_deliberately_excluded_replica_is_a_problem_only_if_it_should_stream(c
     assert not codes(config)
     assert samples(assessed(config), "sync_replicas_wanted") == [1]
     assert reads_delayed_replica(config, config.resource_named("SQL Reader"), 3) == ("Delays" in values)
-    config = changed(config, "SQL Primary", standings=(ReplicaStatus(node="NODE3", fitness=0, words=NOT_STREAMING),))
+    config = changed(config, "SQL Primary", standings=(ReplicaStatus(node="NODE3", fitness=0, words=NotStreaming()),))
     assert codes(config) == (set() if "Delays" in values else {"replica-not-streaming"})
 
 

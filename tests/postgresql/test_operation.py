@@ -190,8 +190,8 @@ def test_stalled_replicas_degrade_the_health_and_lose_their_readers(database):
             assert metric(database.lab, other, "replica_lag_bytes", node=node.name) > 0
             assert metric(database.lab, other, "replica_lag_seconds", node=node.name) <= time.monotonic() - frozen_s
         events = partial(database.command, "events", "/object:SQL", f"/since:{since}")
-        assert re.search("WARN.*Out of sync with SQL Primary.*No replica is left", events())
-        wait_until(lambda: events().count("It cannot be promoted until") == 2, "the history has both causes")
+        assert re.search("WARN.*SQL Primary cannot fail over.*no replica is left", events())
+        wait_until(lambda: events().count("cannot be promoted until") == 2, "the history has both causes")
     database.settle()
     database.cluster.wait_caught_up()
     assert "no-sync-replica" not in problems(database, other)[1]

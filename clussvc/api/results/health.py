@@ -114,6 +114,8 @@ class InstanceHealth(_Observed):
     lag_ms: int | None
     candidate: NotRequired[bool]
     exclusion: NotRequired[str]
+    exclusion_label: NotRequired[str]
+    """The exclusion in a few words, such as ``never promoted``."""
     progress: NotRequired[str]
 
 

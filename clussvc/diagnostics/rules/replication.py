@@ -19,6 +19,15 @@ from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication, running_reports
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.exclusions import Spare
+from clussvc.model.facts.replicas.statuses import (
+    Applying,
+    AwaitsPrimary,
+    NotCaughtUp,
+    NotStreaming,
+    SettingsLowered,
+    SettingsPending,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue
@@ -29,11 +38,9 @@ from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
-from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.server_tls import ReplicationTls
 from clussvc.model.resources.switchover import ReplicaReport
-from clussvc.model.sentences.replica_status import is_disconnected, lowered_settings, settings_pending_restart
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
 from clussvc.state.apply.replicas.forced_promotion import uses_scores
@@ -47,8 +54,6 @@ from clussvc.state.resources.known_types import find_type
 
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"
-SPARE: Final = "is kept as a spare"
-"""The exclusion of a replica that keeps up while the primary can take no further acknowledger."""
 CAUSES_MAX: Final = 4
 
 
@@ -185,7 +190,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
     running = resource is not None and resource.state is ResourceState.ONLINE
     statuses = {each.node: each for each in primary.standings}
     own, newest = statuses.get(node.name), statuses.get(config.node_name(owner))
-    current = own is not None and own.words != NOT_CAUGHT_UP
+    current = own is not None and not NotCaughtUp.occurs_in(own.words)
     in_sync = node.id in primary.in_step if primary.in_step and not uses_scores(config, primary) else None
     candidate = None
     if uses_scores(config, primary):
@@ -200,7 +205,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         and own.until_ms
         and newest
         and newest.until_ms
-        and newest.words != NOT_CAUGHT_UP
+        and not NotCaughtUp.occurs_in(newest.words)
         and (current or not in_sync)
     ):
         lag_bytes = max(newest.fitness - own.fitness, 0)
@@ -208,7 +213,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
             lag_ms = max(newest.until_ms - own.until_ms, 0) if lag_bytes else 0
     status = own.words if own is not None and current else ""
     if status and owner is None and own is not None and own.until_ms:
-        status = "waits for a primary"  # The text is that of the last primary.
+        status = AwaitsPrimary()  # The stored status is that of the last primary.
     return Replica(
         node=node,
         resource=resource,
@@ -218,7 +223,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         lag_bytes=lag_bytes,
         lag_ms=lag_ms,
         status=status,
-        exclusion="" if node.id == owner else exclusion or (SPARE if is_spare_now else ""),
+        exclusion="" if node.id == owner else exclusion or (Spare() if is_spare_now else ""),
         figures={},
     )
 
@@ -229,7 +234,7 @@ def _with_backlog(replica: Replica, report: ReplicaReport | None) -> Replica:
         return replica
     lag_bytes = max(replica.lag_bytes or 0, report.backlog_bytes)
     lag_ms = max(replica.lag_ms or 0, report.backlog_ms)
-    status = "; it ".join(filter(None, (replica.status, f"has yet to apply {report.backlog}")))
+    status = Applying(status=replica.status, backlog=report.backlog, backlog_bytes=report.backlog_bytes)
     return replace(replica, replay_lag_bytes=lag_bytes, replay_lag_ms=lag_ms, status=status)
 
 
@@ -278,7 +283,7 @@ def replication_problems(situation: Snapshot) -> Iterator[Problem]:
                 state = "not a candidate for promotion" if each.in_sync is None else "out of sync"
                 yield of_resource(config, each.resource)(
                     code="replica-out-of-sync",
-                    summary=f"{each.resource.name} on {each.node.name} is {state}",
+                    summary=f"{service.replica.name} on {each.node.name} is {state}",
                     cause=_cause(situation, service, each),
                     next_step=_next_step(situation, service, each),
                 )
@@ -305,11 +310,11 @@ def _disconnected_exclusions(situation: Snapshot, service: Replication) -> Itera
     """Report replicas that need not be in sync, but should stream. A delayed one may not stream for its whole delay."""
     config = situation.config
     for each in service.replicas:
-        disconnected = each.exclusion and each.role == REPLICA and is_disconnected(each.status)
+        disconnected = each.exclusion and each.role == REPLICA and NotStreaming.occurs_in(each.status)
         if disconnected and each.resource and not node_options(config, service.primary, each.node.id).delay_s:
             yield of_resource(config, each.resource)(
                 code="replica-not-streaming",
-                summary=f"{each.resource.name} on {each.node.name} does not replicate",
+                summary=f"{service.replica.name} on {each.node.name} does not replicate",
                 cause=f"the replica on {each.node.name} {each.status}",
                 next_step=_next_step(situation, service, each),
             )
@@ -360,10 +365,8 @@ def stale_replicas(situation: Snapshot, group: Group) -> dict[NodeId, tuple[str,
                 cause = f"the replica on {each.node.name} is out of sync and may lack commits"
                 found[each.node.id] = cause, f"The replica on {each.node.name} can catch up only when a primary runs."
             else:
-                cause = _cause(situation, service, each)
-                subject = f"the replica on {each.node.name} "
-                if cause.startswith(subject):
-                    cause = f"{subject}is out of sync, because it {cause.removeprefix(subject)}"
+                subject = f"the replica on {each.node.name} is out of sync, because it"
+                cause = _cause(situation, service, each, subject)
                 found[each.node.id] = cause, _next_step(situation, service, each)
     return found
 
@@ -376,8 +379,10 @@ def _failure(resource: Resource) -> str:
     return root_cause(details[-1]) if details else ""
 
 
-def _cause(situation: Snapshot, service: Replication, replica: Replica) -> str:
+def _cause(situation: Snapshot, service: Replication, replica: Replica, subject: str = "") -> str:
+    """Return why a replica is out of sync. ``subject`` begins a sentence about the replica itself."""
     config, node = situation.config, replica.node.name
+    subject = subject or f"the replica on {node}"
     if outside := running_outside(replica.node, situation.view):
         return outside[0]
     if not replica.node.up:
@@ -386,18 +391,18 @@ def _cause(situation: Snapshot, service: Replication, replica: Replica) -> str:
         return f"{node} runs no replica"
     if not replica.resource.persistent_state:
         by = situation.history.stopped_by([replica.resource])
-        return f"the replica on {node} {f'was stopped {by}' if by else 'is set to offline'}"
+        return f"{subject} {f'was stopped {by}' if by else 'is set to offline'}"
     if replica.role != REPLICA and (failure := _failure(replica.resource)):
-        return f"the replica on {node} has failed ({failure})"
+        return f"{subject} has failed ({failure})"
     if replica.role != REPLICA:
-        return f"the replica on {node} {replica.resource.state.phrase}"
+        return f"{subject} {replica.resource.state.phrase}"
     if replica.in_sync is None:
         broken = _data_problem(config, service.primary, replica.node)
         return broken or not_a_candidate(config, service.primary, replica.node.id) or ""
     if problem := _stopped_by(situation, service):
         return problem.cause
-    broken = broken_replication(config, service.primary, replica.node.id)
-    return broken or f"the replica on {node} {replica.status or NOT_STREAMING}"
+    broken = broken_replication(config, service.primary, replica.node.id, subject)
+    return broken or f"{subject} {replica.status or NotStreaming()}"
 
 
 def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> str:
@@ -440,7 +445,8 @@ def _channel(config: Config, service: Replication, node: str) -> str:
 
 def pending_settings(replica: Replica) -> str:
     """Return the settings for which a primary needs a restart, or an empty string."""
-    return settings_pending_restart(replica.status) if replica.role == PRIMARY else ""
+    pending = SettingsPending.within(replica.status) if replica.role == PRIMARY else None
+    return ", ".join(pending.settings) if pending else ""
 
 
 def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
@@ -448,9 +454,9 @@ def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
         if pending := pending_settings(each):
             group = config.groups[service.primary.group].name
             cause, step = f"the server cannot reload {pending}", advice("Switch over:", "group move", group=group)
-            lowered = lowered_settings(each.status)
+            lowered = SettingsLowered.within(each.status)
             if lowered:
-                cause += f", and a switchover cannot lower {lowered}"
+                cause += f", and a switchover cannot lower {', '.join(lowered.settings)}"
                 step = restart_advice("Restart the primary on its node:", service.primary)
             yield of_resource(config, service.primary)(
                 code=RESTART_PENDING,

@@ -23,6 +23,8 @@ from clussvc.groups.autonomy.observation import online_instances
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.exclusions import Exclusion
+from clussvc.model.facts.replicas.mirrors import Resynchronising, Verifying
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
@@ -31,7 +33,6 @@ from clussvc.model.outages.interruptions import avoided_series
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, agent_type
 from clussvc.model.resources.resource_type import claimed
-from clussvc.model.sentences.replica_status import shows_progress
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
 from clussvc.state.constraints.capacity import Usage
@@ -216,9 +217,10 @@ def _instance_row(found: Assessment, instance: Group) -> InstanceHealth:
     }
     if replica is not None and replica.candidate is not None:
         row["candidate"] = replica.candidate
-    if replica is not None and replica.exclusion:
-        row["exclusion"] = replica.exclusion
-    if replica is not None and shows_progress(replica.status):
+    if replica is not None and (exclusion := Exclusion.within(replica.exclusion)):
+        row["exclusion"] = exclusion
+        row["exclusion_label"] = exclusion.label()
+    if replica is not None and (Resynchronising.occurs_in(replica.status) or Verifying.occurs_in(replica.status)):
         row["progress"] = replica.status
     return row
 

@@ -8,13 +8,12 @@ from dataclasses import replace
 from clussvc.groups.owner.suspension import disk_obstacle
 from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.statuses import IsPrimary, replay_backlog_ms
 from clussvc.model.ids import ResourceId
 from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, StartRecord
 from clussvc.model.resources.traits import Capability
-from clussvc.model.sentences.replay_backlog import backlog_ms_in
-from clussvc.model.sentences.replica_status import durability_remark
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.quorum.recovery.starts import longest_path_ms, started_resources
 from clussvc.state.instances import replicas_of
@@ -57,8 +56,8 @@ def _resembles_failover(config: Config, resource: Resource) -> bool:
     group = config.groups[resource.group]
     here = config.node_name(group.owner)
     others = [status for status in resource.standings if status.node != here]
-    has_backlog = any(backlog_ms_in(status.words) for status in resource.standings if status.node == here)
-    takes_over = any(durability_remark(status.words) is not None for status in others)
+    has_backlog = any(replay_backlog_ms(status.words) for status in resource.standings if status.node == here)
+    takes_over = any(IsPrimary.occurs_in(status.words) for status in others)
     return takes_over and not has_backlog
 
 

@@ -9,6 +9,7 @@ from itertools import chain
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.resources.check_policy import is_check
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.statuses import NotCaughtUp, NotStreaming
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
@@ -17,7 +18,6 @@ from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_i
 from clussvc.model.resources.deployments import DrainedHost
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.sentences.details import reports_waiting
-from clussvc.model.sentences.replica_status import has_not_caught_up, is_disconnected
 from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import (
     has_balancer,
@@ -309,7 +309,7 @@ def _is_last_host(farm: Farm, node: str) -> bool:
 
 def _is_disconnected(primary: Resource, node: str) -> bool:
     statuses = [replica.words for replica in primary.standings if replica.node == node]
-    return any(is_disconnected(status) or has_not_caught_up(status) for status in statuses)
+    return any(NotStreaming.occurs_in(status) or NotCaughtUp.occurs_in(status) for status in statuses)
 
 
 def _is_wanted(config: Config, instance: Group) -> bool:

@@ -14,7 +14,7 @@ from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
-from clussvc.model.resources.replicas import WalHistory, WalPosition
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition, is_recorded_as
 from clussvc.model.states import ResourceState
 from clussvc.state.instances import primary_resource_of, replicas_of
 from clussvc.state.updates import ReportReplicaStatus, SetSyncSet
@@ -25,6 +25,11 @@ class _Request:
     monitor: str
     report: SyncSetRequested
     request: RequestId | None = None
+
+
+def _are_recorded(statuses: tuple[ReplicaStatus, ...], primary: Resource) -> bool:
+    stored = {status.node: status for status in primary.standings}
+    return all(status.node in stored and is_recorded_as(status, stored[status.node]) for status in statuses)
 
 
 class SyncSetProposals:
@@ -56,7 +61,7 @@ class SyncSetProposals:
             update = ReportReplicaStatus(resource=resource, node=self._node, standings=report.standings)
             if report.position is not None and self._is_wanted(config, reporter, report.position):
                 found.append(replace(update, position=report.position, term=report.term))
-            elif not set(report.standings) <= set((primary_resource_of(config, reporter) or reporter).standings):
+            elif not _are_recorded(report.standings, primary_resource_of(config, reporter) or reporter):
                 found.append(update)
         return found
 

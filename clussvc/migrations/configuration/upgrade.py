@@ -9,6 +9,7 @@ from typing import Final
 from clussvc.api.engine.leftovers import abandoned_progress
 from clussvc.migrations.configuration.fence_fallbacks import keep_fallbacks
 from clussvc.migrations.configuration.old_rules import with_former_guarantee
+from clussvc.migrations.sentences.replicas import NOT_CAUGHT_UP
 from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
@@ -16,7 +17,7 @@ from clussvc.model.levels import LEVEL_MAX, LEVEL_MIN
 from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import running
 from clussvc.model.records import Record
-from clussvc.model.resources.replicas import NOT_CAUGHT_UP, WalHistory
+from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.state.apply.entry import apply_update, bounded_records
 from clussvc.state.apply.operations import save_operation

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeVar
 
+from clussvc.model.facts.replicas.exclusions import Delayed, NeverPromoted
+
 LAG_BYTES_MAX: Final = 16 * 1024 * 1024
 """A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
-REMARK_PREFIX: Final = "commits wait for "
-DELAYED: Final = "is delayed"
 DELAY_MAX_S: Final = 2_147_483
 """The limit of recovery_min_apply_delay."""
 STRICT_NODES_MIN: Final = 3
@@ -47,8 +47,8 @@ class NodeOptions:
     def promotion_ban(self) -> str:
         """Why the node is not promoted in any mode, as words that follow "the replica on NODE". Empty if it may be."""
         if self.delay_s:
-            return f"{DELAYED} by {self.delay_s} s"
-        return "is never promoted" if self.never_promoted else ""
+            return Delayed(delay_ms=1_000 * self.delay_s)
+        return NeverPromoted() if self.never_promoted else ""
 
 
 def parse_delay(text: str) -> int:
@@ -112,17 +112,6 @@ class Durability:
             return "asynchronous"
         awaited = f"any {self.count}" if self.count else "waits for the in-sync replicas"
         return f"synchronous ({awaited}{', strict' * self.strict})"
-
-    @property
-    def remark(self) -> str:
-        """The mode as the primary's status shows it. Empty if commits wait for whichever replicas are in sync."""
-        if self.asynchronous:
-            loss = "a failover loses the commits that the next primary lacks"
-            return f"{REMARK_PREFIX}no replica (Asynchronous=1): {loss}"
-        if not self.count and not self.strict:
-            return ""
-        which = f"any {self.count} of the" if self.count else "all"
-        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if self.strict else ''}"
 
     def read_quorum(self, nodes: frozenset[str]) -> int:
         """Return the read quorum that this mode needs for a synchronous set, which includes the primary."""

@@ -5,22 +5,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.model.facts.fact import Text
+from clussvc.model.facts.fact import Fact, Text
 
 PROMOTION_SCORE_MAX: Final = 2**63 - 1
 STATUS_TEXT_MAX: Final = 400
 REPEATABLE_BACKUP_OPTIONS: Final = ("exclude", "annotation", "db-include", "db-exclude", "repo1-storage-tag")
 """The options of pgBackRest that may have several values."""
-NOT_CAUGHT_UP: Final = "has not caught up with the current primary"
-"""The status that ``apply`` stores for each replica when a term begins."""
-NOT_STREAMING: Final = "is not streaming from the primary"
-"""How the status text of a disconnected replica begins."""
-
-PROGRESS_MARK: Final = "% done"
-"""It follows the percentage in the status of a replica that is being resynchronised or verified."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,6 +29,22 @@ class ReplicaStatus:
     """
     words: Text = ""
     """The status as text for the administrator."""
+
+
+def is_recorded_as(reported: ReplicaStatus, stored: ReplicaStatus) -> bool:
+    """Return whether the stored status has the reported values. Its wording may be that of another release."""
+    same_figures = replace(reported, words="") == replace(stored, words="")
+    return same_figures and _has_same_values(reported.words, stored.words)
+
+
+def _has_same_values(first: object, second: object) -> bool:
+    if isinstance(first, Fact) and isinstance(second, Fact):
+        others = second.fields
+        same_fields = (_has_same_values(value, others.get(name)) for name, value in first.fields.items())
+        return first.code == second.code and all(same_fields)
+    if isinstance(first, tuple) and isinstance(second, tuple):
+        return len(first) == len(second) and all(map(_has_same_values, first, second))
+    return first == second
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

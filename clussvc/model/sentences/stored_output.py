@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from clussvc.model.facts.replicas.statuses import IsPrimary
 from clussvc.model.records import Record
 from clussvc.model.resources.failures import naming_node, root_cause
 from clussvc.model.security.quoted_output import without_output
-from clussvc.model.sentences.replica_status import IS_PRIMARY
 
 UNREADY_EVENT: Final = "node.unready"
 _PLACEMENT_EVENTS: Final = ("group.placed", "group.moved")
@@ -16,7 +16,7 @@ _PLACEMENT_EVENTS: Final = ("group.placed", "group.moved")
 
 def stored_text_without_output(text: str) -> str:
     """Cut a text of the configuration. The status of a primary has marks, but only the cluster's words."""
-    return text if text.startswith(IS_PRIMARY) else without_output(text)
+    return text if IsPrimary.occurs_in(text) else without_output(text)
 
 
 def event_without_output(record: Record) -> Record:

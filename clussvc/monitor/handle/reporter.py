@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from clussvc.model.facts.fact import Fact
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
@@ -93,17 +94,19 @@ class Reporter:
 
     def report_standings(self, standings: Iterable[ReplicaStatus], position: WalPosition | None, term: int) -> None:
         """Report the status of a primary's replicas, within the limits of a log entry."""
+        given = tuple(standings)
         bounded = (
             replace(
                 status,
                 fitness=max(-PROMOTION_SCORE_MAX, min(int(status.fitness), PROMOTION_SCORE_MAX)),
                 words=head(plain_text(status.words), STATUS_TEXT_MAX),
             )
-            for status in standings
+            for status in given
         )
+        checked = arguments.sendable("standings", tuple(bounded), tuple[ReplicaStatus, ...])
         self._sink.report_replica_status(
             self._resource,
-            arguments.sendable("standings", tuple(bounded), tuple[ReplicaStatus, ...]),
+            tuple(map(_with_fact, checked, given)),
             arguments.sendable("position", position, WalPosition | None),
             arguments.sendable("term", term, int),
         )
@@ -120,3 +123,8 @@ class Reporter:
         text, self._disk_protection = self._disk_protection, ""
         if text:
             self._sink.noticed(WarningChanged(resource=self._resource, key=PROTECTION_KEY, text=text))
+
+
+def _with_fact(checked: ReplicaStatus, given: ReplicaStatus) -> ReplicaStatus:
+    """Restore the fact of a status, whose text has been made safe to send."""
+    return replace(checked, words=given.words.with_text(checked.words)) if isinstance(given.words, Fact) else checked

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from clussvc.admin.handlers.base import Refused
 from clussvc.admin.handlers.dispatch import answers
-from clussvc.diagnostics.rules.replication import SPARE, Replication, replications
+from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, replications
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.exclusions import Exclusion, Spare
+from clussvc.model.facts.replicas.statuses import IsPrimary
 from clussvc.model.reports import bad_argument
 from clussvc.plugin.handler import PackageHandler
 from clussvc.plugin.replica_admin import requests
@@ -50,6 +52,7 @@ def parts_of(config: Config, service: Replication) -> requests.ReplicaParts:
         "term": primary.term,
         "has_sync_set": service.sync_replicas is not None,
         "data_nodes": data_nodes(config, primary),
+        "mode_in_effect": _mode_in_effect(service.replicas),
         "options": [known.name for known in options],
         "nodes": [
             {
@@ -58,13 +61,22 @@ def parts_of(config: Config, service: Replication) -> requests.ReplicaParts:
                 "role": replica.role,
                 "in_sync": bool(replica.in_sync),
                 "excluded": excluded.get(replica.node.id, replica.exclusion),
-                "spare": replica.exclusion == SPARE,
+                "spare": Spare.occurs_in(replica.exclusion),
                 "group": config.groups[replica.resource.group].name if replica.resource else "",
                 "lag_bytes": replica.replay_lag_bytes or replica.lag_bytes,
                 "lag_ms": replica.replay_lag_ms or replica.lag_ms,
                 "status": replica.status,
+                "status_has_exclusion": Exclusion.occurs_in(replica.status),
                 "tls": replica.tls,
             }
             for replica in service.replicas
         ],
     }
+
+
+def _mode_in_effect(replicas: tuple[Replica, ...]) -> requests.Mode | None:
+    status = next((replica.status for replica in replicas if replica.role == PRIMARY), "")
+    role = IsPrimary.within(status)
+    if role is None:
+        return None
+    return {"count": role.synchronous_count, "strict": role.strict, "asynchronous": role.asynchronous}

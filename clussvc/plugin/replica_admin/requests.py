@@ -25,8 +25,16 @@ class ReplicaNode(TypedDict):
     lag_bytes: NotRequired[int | None]
     lag_ms: NotRequired[int | None]
     status: NotRequired[str]
+    status_has_exclusion: NotRequired[bool]
+    """Whether ``status`` already says why the replica is excluded."""
     tls: NotRequired[str]
     """How it protects its connection to the primary: verified, unverified, optional, off or unknown."""
+
+
+class Mode(TypedDict):
+    count: int
+    strict: bool
+    asynchronous: bool
 
 
 class ReplicaParts(TypedDict):
@@ -40,6 +48,8 @@ class ReplicaParts(TypedDict):
     has_sync_set: NotRequired[bool]
     data_nodes: NotRequired[int]
     """How many nodes can hold the primary or a synchronous replica. From three on, ``Strict`` is on by default."""
+    mode_in_effect: NotRequired[Mode | None]
+    """The durability mode that the running primary reports."""
     options: NotRequired[list[str]]
     """The properties that the primary or its replicas have."""
     nodes: list[ReplicaNode]

@@ -1,5 +1,6 @@
 """What a replicated service needs: the replica's base class, the primary resource, and helpers for kept data."""
 
+from clussvc.model.facts.replicas.statuses import FileCopy
 from clussvc.model.resources.data.restore_tests import RESTORE_TEST_PROPERTIES, default_restore_tests
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
@@ -24,6 +25,7 @@ __all__ = [
     "Copies",
     "Demotion",
     "Durability",
+    "FileCopy",
     "KeptData",
     "Leadership",
     "Observation",

@@ -21,19 +21,23 @@ from dataclasses import replace
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.replicas.events import CommitRuleRestored
+from clussvc.model.facts.replicas.statuses import IsPrimary, merged_remarks
 from clussvc.model.facts.serving import CommitsWait
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
-from clussvc.model.sentences.replay_backlog import describe_backlog
+from clussvc.plugin.masking import head
 from clussvc.plugin.replication.alerts import ReplicaAlerts
 from clussvc.plugin.sdk.errors import describe_error
+from clussvc.plugin.sdk.property_bag import plain_text
 from clussvc.plugin.types.base import Copies, Resource
 from clussvc.state.replication.acknowledgers import Acknowledgers
 from clussvc.state.replication.backlog import Backlogs
 from clussvc.state.replication.commit_wait import CommitWatch
 from clussvc.state.replication.durability import CommitRule, SyncSet, commit_rule, eligible, next_step
 from clussvc.state.replication.replica_lag import Observation, ReplicationProgress, ReplicaTracker
-from clussvc.state.replication.statuses import Wording, replica_statuses
+from clussvc.state.replication.statuses import replica_statuses
 from clussvc.state.replication.sync_set import Names, ReplicationView
 from clussvc.system.syscalls import monotonic_ms
 
@@ -48,11 +52,16 @@ RECORD_EVERY_S: Final = 1.0
 """How often a new position is written to the Raft log."""
 LAST_RECORD_TIMEOUT_S: Final = 0.3
 COMMITS_KEY: Final = "commits"
+REMARKS_LENGTH_MAX: Final = 350
 
 
 def recorded_set(copies: Copies) -> SyncSet:
     """Return the synchronous set with its read quorum."""
     return SyncSet(nodes=copies.nodes, read_quorum=copies.history.read_quorum)
+
+
+def _bounded_remark(remark: str) -> str:
+    return remark if isinstance(remark, Fact) else head(plain_text(remark), REMARKS_LENGTH_MAX)
 
 
 class SyncSetKeeper(ABC):
@@ -62,12 +71,15 @@ class SyncSetKeeper(ABC):
     """Whether a promotion compares the replicas of a read quorum, which quorum commit needs."""
     writes_markers: ClassVar[bool] = False
     """Whether ``write_marker`` is implemented. Otherwise a replica of an idle server passes its probation untested."""
+    replay_advice: ClassVar[str] = "Check the server and the long queries there"
+    """What to do about a replica that does not replay."""
 
     def __init__(
         self, resource: Resource, copies: Copies, on_deposed: Callable[[str], None], *, acknowledgers_max: int = 0
     ) -> None:
         """``on_deposed`` is called with the reason when the Raft log no longer accepts this node as the primary."""
-        self.wording = Wording()
+        self._timeline = 0
+        """The timeline of this primary, if the service has timelines."""
         self._resource = resource
         self._me = resource.node_name
         self._term = copies.term
@@ -246,21 +258,27 @@ class SyncSetKeeper(ABC):
         due = self._progress.written_by(wall_ms - REPLAY_LATE_MS)
         statuses = replica_statuses(
             self._me,
-            self.wording,
+            self._role(),
             self._progress,
             in_sync=() if self._mode.asynchronous else self._agreed.nodes,
-            remarked=[*filter(None, [self._mode.remark]), *self.primary_remarks()],
             late={node: replayed for node, (_, replayed) in self._replay.items() if replayed < due},
             excluded=self._alerts.excluded,
+            backlog_ms=self._backlogs.of,
             wall_ms=wall_ms,
         )
-        self._statuses = [self._with_backlog(status) for status in statuses]
+        self._statuses = list(statuses)
         self._report()
-        self._alerts.check_replay(self._replay, self.wording, monotonic_ms())
+        self._alerts.check_replay(self._replay, self.replay_advice, monotonic_ms())
 
-    def _with_backlog(self, status: ReplicaStatus) -> ReplicaStatus:
-        backlog_ms = 0 if status.node in self._alerts.excluded else self._backlogs.of(status.node)
-        return replace(status, words=status.words + describe_backlog(backlog_ms)) if backlog_ms >= 100 else status
+    def _role(self) -> IsPrimary:
+        remarks = merged_remarks(self.primary_remarks())
+        return IsPrimary(
+            timeline=self._timeline,
+            synchronous_count=self._mode.count,
+            strict=self._mode.strict,
+            asynchronous=self._mode.asynchronous,
+            remarks=tuple(map(_bounded_remark, remarks)),
+        )
 
     def _report(self) -> None:
         self._recorded = self.floor()
@@ -282,7 +300,7 @@ class SyncSetKeeper(ABC):
             (self._mode, self._alerts.excluded), self._status_at_s = wanted, 0.0
         if self._has_set_rule and not observed.has_rule and self._rule.count:
             self._was_bypassed = True
-            self._resource.report_event("the server's synchronous replication was changed, and is being restored")
+            self._resource.report_event(CommitRuleRestored())
         if not (self._has_set_rule and observed.has_rule):
             self.apply_recorded_rule()
             return True
@@ -364,7 +382,7 @@ class SyncSetKeeper(ABC):
             streaming, view = view.streaming, self._acknowledgers.restrict(view, self._counted)
             if streaming - view.streaming != self._spares:
                 self._spares, self._status_at_s = streaming - view.streaming, 0.0
-        self._alerts.check_sync(self._progress, self._agreed.nodes | self._spares, self.wording, now_ms)
+        self._alerts.check_sync(self._progress, self._agreed.nodes | self._spares, self._timeline, now_ms)
         self._alerts.check_commits(self._rule.count - len(self._rule.replicas), now_ms)
         return view
 

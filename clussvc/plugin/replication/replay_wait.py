@@ -9,10 +9,9 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Final
 
-from clussvc.model.suggestions import command
+from clussvc.model.facts.replicas.events import PromotionAwaitsReplay
 from clussvc.plugin.takeover import Backlog, describe_backlog
 from clussvc.plugin.types.base import Resource
 from clussvc.state.replication.takeover import delay_key
@@ -73,7 +72,8 @@ def _report(resource: Resource, backlog: Backlog, *, is_delayed: bool) -> None:
     subject = f"the replica on {resource.node_name} to apply"
     resource.report_waiting(f"{subject} {describe_backlog(backlog)}")
     if is_delayed:
-        remedy = f"To compare it with the others: {command('replica', 'status', resource.group_name)}"
-        # A warning is reworded too seldom for the activity to stay current.
-        text = f"the promotion waits for {subject} {describe_backlog(replace(backlog, activity=''))}. {remedy}"
-        resource.raise_warning(delay_key(resource.node_name), text)
+        # A warning is updated too seldom for the activity to stay current.
+        warning = PromotionAwaitsReplay(
+            group=resource.group_name, node=resource.node_name, backlog_bytes=backlog.size_bytes, log=backlog.log
+        )
+        resource.raise_warning(delay_key(resource.node_name), warning)

@@ -10,10 +10,10 @@ from enum import StrEnum
 from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.statuses import replay_backlog_ms
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group, failover_delay_ms
 from clussvc.model.resources.starts import MEASURED_DELAY
-from clussvc.model.sentences.replay_backlog import backlog_ms_in
 from clussvc.quorum.recovery.starts import expected_start_ms, started_resources
 from clussvc.state.constraints.dependencies import closure, dependents, firm_providers, is_wanted, named
 from clussvc.state.instances import possible_nodes, primary_resource_of
@@ -169,8 +169,8 @@ def backlog_ms(config: Config, group: Group) -> int:
         in_sync = {config.node_name(node) for node in resource.in_step if node != group.owner}
         candidates = [status for status in resource.standings if status.node in in_sync]
         if candidates:
-            best = max(candidates, key=lambda status: (status.fitness, backlog_ms_in(status.words)))
-            longest_ms = max(longest_ms, backlog_ms_in(best.words))
+            best = max(candidates, key=lambda status: (status.fitness, replay_backlog_ms(status.words)))
+            longest_ms = max(longest_ms, replay_backlog_ms(best.words))
     return longest_ms
 
 

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.exclusions import InAnotherSite, NeverSynchronous, NotPossibleOwner
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.durability import NodeOptions
@@ -12,8 +11,6 @@ from clussvc.model.sites import same_site
 from clussvc.state.instances import replicas_of
 from clussvc.state.replication.possible_owners import impossible_owners
 from clussvc.state.resources.known_types import find_type
-
-IN_ANOTHER_SITE: Final = "is in another site, for which commits do not wait"
 
 
 def has_modes(config: Config, primary: Resource) -> bool:
@@ -41,11 +38,11 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
         if options.promotion_ban:
             found[node] = options.promotion_ban
         elif node in barred:
-            found[node] = f"is never promoted, because its node is not a possible owner of {primary.name}"
+            found[node] = NotPossibleOwner(primary=primary.name)
         elif options.never_synchronous and not primary.private.get("Asynchronous"):
-            found[node] = "is never synchronous"
+            found[node] = NeverSynchronous()
         elif node in distant:
-            found[node] = IN_ANOTHER_SITE
+            found[node] = InAnotherSite()
     return found
 
 

@@ -2,34 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterator, Mapping
 
-from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
-from clussvc.model.sentences.replica_status import IS_PRIMARY
+from clussvc.model.facts.replicas.statuses import (
+    TIME_STEP_MS,
+    IsPrimary,
+    NotAcknowledging,
+    NotStreaming,
+    ReplicaLag,
+    Streaming,
+)
+from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.state.replication.replica_lag import ReplicationProgress
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Wording:
-    """A service's own terms in statuses and warnings."""
-
-    primary: str = IS_PRIMARY
-    """It must start with the default, by which commands recognise the status of a primary."""
-    streams: str = "streams from the primary"
-    writes: str = "writes"
-    replay_advice: str = "Check the server and the long queries there"
 
 
 def replica_statuses(
     primary: str,
-    wording: Wording,
+    role: IsPrimary,
     progress: ReplicationProgress,
     *,
     in_sync: Collection[str],
-    remarked: Collection[str],
     late: Mapping[str, int],
     excluded: Mapping[str, str],
+    backlog_ms: Callable[[str], int],
     wall_ms: int = 0,
 ) -> Iterator[ReplicaStatus]:
     """Yield the status of the primary and of each replica.
@@ -39,46 +34,43 @@ def replica_statuses(
     because their promotion would take longer.
     """
     written, written_ms = progress.written
-    text = "; ".join([wording.primary, *remarked])
-    yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=text)
+    yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=role)
     for node, (at, at_ms) in progress.replicas.items():
-        text = describe_replica(node, wording, progress)
+        lag = _lag(node, role.timeline, progress)
         until_ms = at_ms
         if node in excluded:
-            text += f"; it {excluded[node]}"
+            lag = lag.with_fields(exclusion=excluded[node])
         elif node in late:
             age_ms = progress.age_ms(late[node], wall_ms)
-            text = f"{_state(node, wording, progress)}, {_lag(written - late[node], age_ms)}; its replay is late"
+            lag = lag.with_fields(lag_bytes=max(written - late[node], 0), lag_ms=_rounded(age_ms), is_replay_late=True)
             if node in in_sync:
                 until_ms = written_ms - age_ms
-        yield ReplicaStatus(
-            node=node, fitness=late.get(node, written) if node in in_sync else at, until_ms=until_ms, words=text
-        )
+        if node not in excluded and backlog_ms(node) >= TIME_STEP_MS:
+            lag = lag.with_fields(backlog_ms=_rounded(backlog_ms(node)))
+        fitness = late.get(node, written) if node in in_sync else at
+        yield ReplicaStatus(node=node, fitness=fitness, until_ms=until_ms, words=lag)
 
 
-def describe_replica(node: str, wording: Wording, progress: ReplicationProgress) -> str:
-    """Return the state and lag of a replica, as words that follow "the replica on NODE"."""
-    state = _state(node, wording, progress)
-    if node not in progress.replicas:
-        return state
-    (written, written_ms), (at, at_ms) = progress.written, progress.replicas[node]
-    if at >= written:
-        lag = "with no lag" if node in progress.connected else "and will fall behind at the next write"
-        return f"{state}, {lag}"
-    if not at_ms:
-        return f"{state}, {written - at:,} bytes behind"
-    return f"{state}, {_lag(written - at, written_ms - at_ms)}"
+def describe_replica(node: str, timeline: int, progress: ReplicationProgress) -> str:
+    """Return the connection of a replica, with its lag if that is known."""
+    return _lag(node, timeline, progress) if node in progress.replicas else _connection(node, timeline, progress)
 
 
-def _state(node: str, wording: Wording, progress: ReplicationProgress) -> str:
+def _lag(node: str, timeline: int, progress: ReplicationProgress) -> ReplicaLag:
+    written, written_ms = progress.written
+    at, at_ms = progress.replicas[node]
+    lag_bytes = max(written - at, 0)
+    lag_ms = _rounded(written_ms - at_ms) if lag_bytes and at_ms else 0
+    return ReplicaLag(connection=_connection(node, timeline, progress), lag_bytes=lag_bytes, lag_ms=lag_ms)
+
+
+def _connection(node: str, timeline: int, progress: ReplicationProgress) -> str:
     if node not in progress.connected:
-        return NOT_STREAMING
+        return NotStreaming()
     if node in progress.stalled:
-        return f"is connected but has stopped acknowledging {wording.writes}"
-    if node in progress.on_probation:
-        return f"{wording.streams} but must keep up for a while to count as in sync"
-    return wording.streams
+        return NotAcknowledging()
+    return Streaming(timeline=timeline, on_probation=node in progress.on_probation)
 
 
-def _lag(size_bytes: int, age_ms: int) -> str:
-    return f"{size_bytes:,} bytes and {max(age_ms, 0) / 1000:.1f} s behind"
+def _rounded(duration_ms: int) -> int:
+    return round(max(duration_ms, 0) / TIME_STEP_MS) * TIME_STEP_MS

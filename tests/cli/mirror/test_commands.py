@@ -10,6 +10,7 @@ import pytest
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.groups.providers import mount_point_of
+from clussvc.model.facts.replicas.mirrors import Mounted, Resynchronising
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.plugin.commands import templates
 from clussvc.plugin.commands.session import Session
@@ -184,9 +185,9 @@ def test_a_forced_promotion_is_used_once(run, access):
 @pytest.mark.usefixtures("files")
 def test_status_and_metrics_show_the_progress(run, access):
     access.report_in_sync("FILES Disk", "NODE1")
-    disk, words = access.config().resource_named("FILES Disk"), "is being resynchronised: 25% done, 3 MiB left"
+    disk, words = access.config().resource_named("FILES Disk"), Resynchronising(percent=25, left_bytes=3 << 20)
     standings = (
-        ReplicaStatus(node="NODE1", fitness=4 << 20, until_ms=1, words="is mounted"),
+        ReplicaStatus(node="NODE1", fitness=4 << 20, until_ms=1, words=Mounted()),
         ReplicaStatus(node="NODE2", fitness=1 << 20, words=words),
     )
     access.execute(ReportReplicaStatus(resource=disk.id, node=1, standings=standings))

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.model.facts.replicas.statuses import NotStreaming
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
-from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
+from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.state.updates import ReportReplicaStatus
 from tests.cli.next_steps.user import APP, covers
 from tests.simulation.components.replicas import SimDatabase
@@ -64,7 +65,7 @@ def test_a_hanging_replica(user, database):
 @covers("replica-not-streaming")
 def test_a_hanging_replica_that_need_not_be_in_sync(user, database):
     def report():
-        status = ReplicaStatus(node="n3", fitness=1, words=NOT_STREAMING if database.hanging else "streams")
+        status = ReplicaStatus(node="n3", fitness=1, words=NotStreaming() if database.hanging else "streams")
         user.world.command(ReportReplicaStatus(resource=user.world.resource(PRIMARY), node=1, standings=(status,)))
         user.world.scheduler.later(500, report)
 

@@ -7,9 +7,9 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.model.facts.replicas.statuses import IsPrimary, SettingsPending
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.sentences.replica_status import RESTART_PENDING
 from clussvc.model.win32 import Win32
 from clussvc.state.result import with_resources
 from clussvc.state.secret_values import with_placeholder_secrets
@@ -159,7 +159,9 @@ def test_a_database_that_has_not_applied_its_settings_is_not_reported_as_up_to_d
     world = Replicas()
     config = world.access.config()
     primary = config.resource_named("SQL Primary")
-    status = ReplicaStatus(node="NODE1", fitness=0, words=RESTART_PENDING + "shared_buffers")
+    status = ReplicaStatus(
+        node="NODE1", fitness=0, words=IsPrimary(remarks=(SettingsPending(settings=("shared_buffers",)),))
+    )
     world.access._config = with_resources(config, [replace(primary, standings=(status,))])
 
     assert "needs a restart" in refusal(world, api.deployment.set_properties("SQL Replica")).message

@@ -8,10 +8,11 @@ import pytest
 
 from clussvc.migrations.configuration.replay import apply_stored
 from clussvc.migrations.configuration.upgrade import upgrade
+from clussvc.migrations.sentences.replicas import NOT_CAUGHT_UP
 from clussvc.model.operations import Lock, Operation, PlannedStep, Status
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
 from clussvc.model.resources.deployments import Revision
-from clussvc.model.resources.replicas import NOT_CAUGHT_UP, ReplicaStatus
+from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.resources.starts import MEASURED_DELAY
 from clussvc.resources.catalogue import built_in_declarations

@@ -8,6 +8,7 @@ from clussvc.admin.checks.promotion import target_refusal
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.takeover import awaits_test
+from clussvc.model.facts.replicas.statuses import Applying, AwaitsPrimary
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.switchover import ReplicaReport
 from clussvc.model.states import MoveCause
@@ -95,5 +96,6 @@ def test_it_stays_where_an_administrator_has_sent_it():
 def test_status_shows_the_backlog_instead_of_the_last_primary_s_text():
     last = ReplicaStatus(node="NODE1", fitness=1, until_ms=1, words="streams from the primary")
     replica = replications(delayed(standings=(last,)).config)[0].replicas[0]
-    assert "waits for a primary; it has yet to apply 9 bytes of its log" == replica.status
+    assert AwaitsPrimary.occurs_in(replica.status)
+    assert "9 bytes of its log" == Applying.within(replica.status).backlog
     assert (9, 45_000) == (replica.replay_lag_bytes, replica.replay_lag_ms)

@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.resources.durability import NodeOptions, node_list
-from clussvc.model.sentences.replica_status import durability_remark
 from clussvc.plugin.commands import preview
 from clussvc.plugin.commands.declaration import argument, change, flag, option, together
 from clussvc.plugin.commands.kinds import (
@@ -201,11 +200,11 @@ def _check_mode(replicas: Replicas, after: Mapping[str, Any]) -> None:
 
 def _is_effective(replicas: Replicas, values: Mapping[str, Any]) -> bool:
     """Return whether the primary's status shows this mode."""
-    (resource,) = replicas.session.call(api.resource.status(replicas.primary))
-    text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
     if _distant(replicas, values) & {each["name"] for each in replicas.nodes if each["in_sync"]}:
         return False
-    return resource["state"] == "Online" and durability_remark(text) == replicas.durability(values).remark
+    mode = replicas.durability(values)
+    wanted = {"count": mode.count, "strict": mode.strict, "asynchronous": mode.asynchronous}
+    return replicas.parts.get("mode_in_effect") == wanted
 
 
 def _await_mode(replicas: Replicas, values: Mapping[str, Any]) -> None:

@@ -63,9 +63,9 @@ def authority(session: Session, group: str) -> Screen:
 
 def _row(node: Mapping[str, Any], has_sync_set: bool) -> list[str]:
     is_replica = node["role"] != "primary"
-    text = node["status"] if node["role"] else "is not running" if node["up"] else "its node is down"
-    if is_replica and node["excluded"] and node["excluded"] not in text:
-        text = "; it ".join(filter(None, (text, node["excluded"])))
+    text = node["status"] if node["role"] else "is not running" if node["up"] else "is down with its node"
+    if is_replica and node["excluded"] and not (node["role"] and node.get("status_has_exclusion")):
+        text = " and ".join(filter(None, (text, node["excluded"])))
     in_sync = ("yes" if node["in_sync"] else "no") if is_replica and has_sync_set else ""
     lag = databases.amount(node["lag_bytes"], node["lag_ms"]) if is_replica else ""
     return [cell or "-" for cell in (node["name"], node["role"], in_sync, lag, text)]

@@ -13,10 +13,11 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.replicas.mirrors import format_size
 from clussvc.model.resources.probes import Activity
 from clussvc.resources.types.disk.layers import find_use
 from clussvc.resources.types.mirror.rules import Trust
-from clussvc.resources.types.mirror.values import DISK_BYTES_MIN, format_size, usable_bytes
+from clussvc.resources.types.mirror.values import DISK_BYTES_MIN, usable_bytes
 from clussvc.system.files import replace_file
 from clussvc.system.guarded import GuardedPath
 from clussvc.system.storage import drbd

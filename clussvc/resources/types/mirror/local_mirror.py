@@ -17,6 +17,7 @@ from dataclasses import replace
 from typing import Final, Protocol
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.replicas.mirrors import DiskUnusable, FullCopyNeeded
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
 from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.mirror import backing_disk
@@ -360,9 +361,7 @@ class LocalMirror:
             self._connecting = False
             self._rejections += 1
             if as_target and self._rejections == REJECTIONS_MAX:
-                self._resource.report_event(
-                    f"DRBD cannot resynchronise {self.device.disk}, so all of it must be copied"
-                )
+                self._resource.report_event(FullCopyNeeded(disk=str(self.device.disk)))
                 self._attach_again(as_blank=True)
             else:
                 time.sleep(RETRY_S)
@@ -376,7 +375,7 @@ class LocalMirror:
         if node in view.in_sync and not view.owner:
             problem = disk_problem(state.disk, self.trust, only_member=len(view.in_sync) == 1)
         if problem and problem != self._reported_problem:
-            self._resource.tell_standings([ReplicaStatus(node=node, fitness=-1, words=f"has a disk that {problem}")])
+            self._resource.tell_standings([ReplicaStatus(node=node, fitness=-1, words=DiskUnusable(problem=problem))])
         self._reported_problem = problem
 
     def _follow_growth(self, state: DrbdState) -> bool:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from clussvc.groups.mirrors import mirror_size
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.mirrors import InSync, Verifying
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.model.sentences.replica_status import is_mirror_in_sync
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.mirror.requests import Mirror, MirrorNode
 from clussvc.resources.types.mirror.values import MIRRORED_DISK, Verification, by_node
@@ -59,7 +59,7 @@ def _end(config: Config, disk: Resource, name: str, path: str, address: str) -> 
         role = "owner" if is_online and config.groups[disk.group].owned == node.id else "standby"
         status = "is in sync" if in_sync else "is out of sync"
         # The owner's report follows a change of the set.
-        is_current = reported is not None and (role == "owner" or is_mirror_in_sync(reported.words) == in_sync)
+        is_current = reported is not None and (role == "owner" or _is_in_sync(reported.words) == in_sync)
         if reported is not None and ((is_online and is_current) or reported.fitness < 0):
             status, behind = reported.words, mirror_size(disk) - max(reported.fitness, 0)
         elif in_sync:
@@ -74,3 +74,7 @@ def _end(config: Config, disk: Resource, name: str, path: str, address: str) -> 
         out_of_sync_bytes=behind,
         instance=config.groups[instance.group].name if instance else "",
     )
+
+
+def _is_in_sync(status: str) -> bool:
+    return InSync.occurs_in(status) or Verifying.occurs_in(status)

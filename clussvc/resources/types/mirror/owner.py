@@ -7,8 +7,8 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.replicas import PROGRESS_MARK, ReplicaStatus
-from clussvc.model.sentences.replica_status import IN_SYNC
+from clussvc.model.facts.replicas import mirrors
+from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.suggestions import command
 from clussvc.plugin.types.base import Copies, Resource, text_property
 from clussvc.resources.types.mirror.local_mirror import LocalMirror
@@ -25,7 +25,7 @@ from clussvc.resources.types.mirror.rules import (
     promotion,
 )
 from clussvc.resources.types.mirror.status import read_state
-from clussvc.resources.types.mirror.values import Verification, format_size
+from clussvc.resources.types.mirror.values import Verification
 
 REPORT_EVERY_S: Final = 5.0
 """Each report of progress is an entry in the Raft log."""
@@ -194,7 +194,7 @@ class MirrorOwner:
             properties["Verified"] = f"{wanted.request} {state.out_of_sync_bytes}"
         if state.out_of_sync_bytes:
             repair = shlex.join(["cluster", "mirror", "verify", self._resource.group_name, "--repair"])
-            text = f"the two disks differ in {format_size(state.out_of_sync_bytes)}. To copy the owner's data: {repair}"
+            text = mirrors.DisksDiffer(differing_bytes=state.out_of_sync_bytes, command=repair)
             self._resource.raise_warning(DIFFERENCE_WARNING, text)
         else:
             self._resource.clear_warning(DIFFERENCE_WARNING)
@@ -212,7 +212,7 @@ class MirrorOwner:
             return
         self._reported, self._reported_at_s = (phase, words), time.monotonic()
         size = state.size_bytes
-        statuses = [ReplicaStatus(node=node, fitness=size, until_ms=now_ms, words="is mounted")]
+        statuses = [ReplicaStatus(node=node, fitness=size, until_ms=now_ms, words=mirrors.Mounted())]
         if self._peer:
             current = size if in_sync else size - state.out_of_sync_bytes
             statuses.append(ReplicaStatus(node=self._peer, fitness=current, until_ms=self._in_sync_at_ms, words=words))
@@ -223,12 +223,13 @@ class MirrorOwner:
         left, device = state.out_of_sync_bytes, self._mirror.device
         self._resync_bytes = max(self._resync_bytes, left) if state.resyncing else 0
         if state.verifying:
-            return f"{IN_SYNC}, and is being verified: {device.verified_percent() or 0}{PROGRESS_MARK}"
+            return mirrors.Verifying(percent=device.verified_percent() or 0)
         if in_sync:
-            return IN_SYNC
+            return mirrors.InSync()
         if state.resyncing:
             percent = 100 - 100 * left // self._resync_bytes if self._resync_bytes else 0
-            return f"is being resynchronised: {percent}{PROGRESS_MARK}, {format_size(left)} left"
+            return mirrors.Resynchronising(percent=percent, left_bytes=mirrors.rounded_size(left))
         if state.link is Link.CONNECTED:
-            return "has lost its disk" if state.peer_disk is Disk.MISSING else "is about to be resynchronised"
-        return f"is not connected at {device.peer_address} port {device.port}, and lacks {format_size(left)}"
+            return mirrors.DiskLost() if state.peer_disk is Disk.MISSING else mirrors.AwaitsResync()
+        lacking_bytes = mirrors.rounded_size(left)
+        return mirrors.NotConnected(address=device.peer_address, port=device.port, lacking_bytes=lacking_bytes)

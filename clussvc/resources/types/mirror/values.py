@@ -33,13 +33,6 @@ def by_node(entries: PropertyValue | None) -> dict[str, str]:
     return {node.casefold(): value for node, _, value in pairs}
 
 
-def format_size(size_bytes: int) -> str:
-    """Format a size for a message."""
-    if size_bytes < 1 << 20:
-        return f"{size_bytes >> 10} KiB"
-    return f"{size_bytes / (1 << 30):.1f} GiB" if size_bytes >= 10 << 30 else f"{size_bytes >> 20} MiB"
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verification:
     """The state of the last comparison of the two disks, from the properties Verify and Verified."""

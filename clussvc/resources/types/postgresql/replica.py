@@ -41,6 +41,7 @@ from clussvc.plugin.types.certificates import ServerCertificate
 from clussvc.plugin.types.config_check import Trial
 from clussvc.plugin.types.needs import missing
 from clussvc.plugin.types.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.backup import kept_data as kept_sets
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -523,8 +524,7 @@ class PostgreSQLReplica(RestoreTestable):
             if time.monotonic() >= warn_s and self._cloner.may_clone:
                 self.resource.raise_warning(
                     "data",
-                    f"{layout.data} has no usable database, and there is no primary to copy one from. Bring the"
-                    " primary online on a node that has the data, or put the data there",
+                    facts.NoDatabase(path=str(layout.data)),
                 )
             return False
 

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, pending_settings
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.exclusions import InAnotherSite
 from clussvc.model.states import ResourceState
-from clussvc.state.replication.exclusions import IN_ANOTHER_SITE, node_options
+from clussvc.state.replication.exclusions import node_options
 from clussvc.state.replication.possible_owners import impossible_owners
 
 if TYPE_CHECKING:
@@ -74,7 +75,7 @@ def _node_row(config: Config, service: Replication, replica: Replica) -> Databas
         f"delayed by {delay_ms / 1000:.10g} s": delay_ms,
         "never promoted": options.never_promoted or is_barred,
         "never synchronous": options.never_synchronous,
-        "other site": replica.exclusion == IN_ANOTHER_SITE,
+        "other site": InAnotherSite.occurs_in(replica.exclusion),
         "restart pending": pending_settings(replica),
     }
     return {

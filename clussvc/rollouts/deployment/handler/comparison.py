@@ -11,11 +11,11 @@ from clussvc.admin.restore.steps import size_of
 from clussvc.api.engine.abandoned_revisions import abandoned_revision
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.statuses import SettingsPending
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.sentences.replica_status import settings_pending_restart
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests
 from clussvc.nlb.balancers import has_balancer
@@ -62,7 +62,7 @@ def _refuse_pending_restarts(config: Config, target: Target) -> None:
         for primary, _ in primary_resources_of(config, resource):
             group = config.groups[primary.group]
             statuses = [replica.words for replica in primary.standings if replica.node == config.node_name(group.owned)]
-            if primary.persistent_state and any(map(settings_pending_restart, statuses)):
+            if primary.persistent_state and any(map(SettingsPending.occurs_in, statuses)):
                 raise BadDocument(
                     f"the server of {primary.name!r} still needs a restart for earlier settings; for the next step, "
                     f"run '{command('status', group.name)}'"

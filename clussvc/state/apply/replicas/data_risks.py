@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.events import DataLost, MovedWithLoss
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX
 from clussvc.model.objects.groups import Group
@@ -77,7 +78,8 @@ def record_losses(config: Config, group: Group, target: NodeId) -> Accepted:
             continue
         warnings = {key: text for key, text in resource.warnings.items() if key not in risks}
         for key, text in risks.items():
-            loss = f"it moved to {config.node_name(target)} although {source} had reported: {text}"[:NOTICE_LENGTH_MAX]
+            moved = MovedWithLoss(source=source, target=config.node_name(target), warning=text)
+            loss = moved.with_text(moved[:NOTICE_LENGTH_MAX])
             warnings[f"{DATA_LOST}:{key}"] = loss
             records += _loss_records(resource, source, loss)
         changed.append(replace(resource, warnings=warnings))
@@ -87,7 +89,7 @@ def record_losses(config: Config, group: Group, target: NodeId) -> Accepted:
 def _loss_records(resource: Resource, node: str, loss: str) -> tuple[Record, ...]:
     return event_records(
         "resource.warning",
-        f"Resource {resource.name} has lost data: {loss.rstrip('.')}.",
+        DataLost(resource=resource.name, loss=loss),
         kind="resource",
         subject=resource.name,
         because=loss,

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.events import ForcedToPrimary, PromotionForced
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Severity, bad_argument
@@ -52,14 +53,13 @@ def force_promotion(config: Config, primary: Resource, node: Node) -> Result:
     # A move is needed even if the group stays on its node: it interrupts a Leadership resource that is waiting for a
     # promotion score.
     moving = with_pending_move(
-        group, node.id, MoveCause.OWNERS_CHANGED, f"an administrator forced {node.name} to become the primary"
+        group, node.id, MoveCause.OWNERS_CHANGED, ForcedToPrimary(node=node.name, ignores_score=True)
     )
     return Accepted(
         config=with_groups(forced, [moving]),
         records=event_records(
             "copies.forced",
-            f"{node.name} may become the primary of {primary.name} regardless of its promotion score, although its "
-            "data may be stale.",
+            PromotionForced(node=node.name, resource=primary.name, ignores_score=True),
             kind="resource",
             subject=primary.name,
             because=BY_ADMINISTRATOR,

@@ -6,14 +6,23 @@ earlier term may arrive late, when it is no longer true.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.events import (
+    CaughtUp,
+    ForcedToPrimary,
+    NoLongerAwaited,
+    PromotionForced,
+    SyncSetChanged,
+)
+from clussvc.model.facts.replicas.statuses import NotCaughtUp
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report, Severity, bad_argument, stale
-from clussvc.model.resources.replicas import NOT_CAUGHT_UP, WalHistory
+from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.state.apply.ownership import with_pending_move
@@ -43,7 +52,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if group.owned != update.node or group.epoch != update.epoch:
         return stale(f"{config.node_name(update.node)} does not own group {group.name!r} under epoch {update.epoch}")
     if update.nodes is None:
-        outdated = tuple(replace(each, words=NOT_CAUGHT_UP) if each.words else each for each in resource.standings)
+        outdated = tuple(replace(each, words=NotCaughtUp()) if each.words else each for each in resource.standings)
         return Accepted(config=with_resources(config, [replace(resource, term=resource.term + 1, standings=outdated)]))
     if update.term != resource.term:
         return stale(f"term {update.term} of {resource.name!r} is over")
@@ -71,12 +80,9 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
         config = with_resources(config, [resource])
     if nodes == resource.in_step:
         return Accepted(config=config)
-    lost = [config.node_name(node) for node in resource.in_step if node not in nodes]
-    message = f"In sync with {resource.name} and eligible for promotion: {_names(config, nodes)}."
-    if lost:
-        message = f"Out of sync with {resource.name}, and no longer eligible for promotion: {', '.join(lost)}. " + (
-            f"Still in sync: {_names(config, nodes)}." if nodes[1:] else "No replica is left to take over."
-        )
+    lost = _names(config, (node for node in resource.in_step if node not in nodes))
+    added = _names(config, (node for node in nodes if node not in resource.in_step))
+    message = SyncSetChanged(resource=resource.name, in_sync=_names(config, nodes), lost=lost)
     return Accepted(
         config=with_resources(config, [replace(resource, in_step=nodes)]),
         records=event_records(
@@ -84,7 +90,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
             message,
             kind="resource",
             subject=resource.name,
-            because=f"commits no longer wait for {', '.join(lost)}" if lost else "its replica has caught up",
+            because=NoLongerAwaited(nodes=lost) if lost else CaughtUp(nodes=added),
             severity=Severity.WARNING if lost else Severity.INFORMATION,
             node=config.node_name(update.node),
         ),
@@ -158,7 +164,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
             node=config.node_name(leader),
         )
     if leader not in (None, node.id):
-        because = f"{node.name} was forced to become the primary"
+        because = ForcedToPrimary(node=node.name)
         config = with_groups(config, [with_pending_move(group, node.id, MoveCause.ADMIN, because)])
     resource = replace(resource, history=without_waiting(resource.history))
     # An in-sync node that has not been tried yet loses no commits unless its data was reverted, so its position is
@@ -169,7 +175,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         resource = replace(resource, history=WalHistory(forced=True))
     else:
         resource = replace(resource, history=replace(resource.history or WalHistory(), forced=True))
-    message = f"{node.name} may become the primary of {resource.name}, although commits may be missing there."
+    message = PromotionForced(node=node.name, resource=resource.name)
     return Accepted(
         config=with_resources(config, [replace(resource, in_step=(node.id,), term=resource.term + 1)]),
         records=event_records(
@@ -197,5 +203,5 @@ def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:
     return not wanted and resource.state in (ResourceState.OFFLINE, ResourceState.FAILED)
 
 
-def _names(config: Config, nodes: tuple[NodeId, ...]) -> str:
-    return ", ".join(config.node_name(node) for node in nodes)
+def _names(config: Config, nodes: Iterable[NodeId]) -> tuple[str, ...]:
+    return tuple(map(config.node_name, nodes))

@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.planning.rolling_restart import restart_steps
-from clussvc.model.resources.replicas import NOT_CAUGHT_UP, NOT_STREAMING, ReplicaStatus
+from clussvc.model.facts.replicas.statuses import NotCaughtUp, NotStreaming, ReplicaLag, Streaming
+from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.states import ResourceState
 from clussvc.state.result import with_resources
 from tests.unit.groups.test_promotion import world_of
@@ -16,9 +17,9 @@ from tests.unit.groups.test_promotion import world_of
 @pytest.mark.parametrize(
     ("status", "connected"),
     [
-        ("streams timeline 4, with no lag", True),
-        (f"{NOT_STREAMING}, 8 bytes", False),
-        (NOT_CAUGHT_UP, False),
+        (ReplicaLag(connection=Streaming(timeline=4)), True),
+        (ReplicaLag(connection=NotStreaming(), lag_bytes=8), False),
+        (NotCaughtUp(), False),
     ],
 )
 def test_a_replica_is_connected_only_if_the_current_primary_reports_it(status: str, connected: bool) -> None:

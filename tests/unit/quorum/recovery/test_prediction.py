@@ -8,13 +8,13 @@ from clussvc.diagnostics.prediction import expected_outages
 from clussvc.diagnostics.rules.recovery_problems import recovery_problems, wait_findings
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.statuses import ReplicaLag, Streaming
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.starts import MEASURED_DELAY, StartRecord
-from clussvc.model.sentences.replay_backlog import describe_backlog
 from clussvc.model.states import ResourceState
 from clussvc.resources.catalogue import built_in_declarations
 from clussvc.state.apply.resource_types import with_types
@@ -85,7 +85,7 @@ def test_each_wait_has_its_reason(start_ms, fields, silence_ms, reason):
 
 
 def test_a_replica_replays_its_backlog_during_the_wait():
-    behind = ReplicaStatus(node="N2", fitness=1, words="streams" + describe_backlog(30_000))
+    behind = ReplicaStatus(node="N2", fitness=1, words=ReplicaLag(connection=Streaming(), backlog_ms=30_000))
     config = cluster(resource("db", 200, in_step=(1, 2), standings=(behind,)), recovery_time_ms=20_000)
 
     assert (outage(config).backlog_ms, outage(config).total_ms) == (21_500, 30_200)

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from clussvc.groups.owner.start_records import begin_start, record_start
 from clussvc.groups.resources.state_machine import LocalFailure, LocalResource
+from clussvc.model.facts.replicas.statuses import IsPrimary
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.states import StateChangeReason
 from tests.unit.quorum.recovery.test_prediction import cluster, resource
@@ -37,7 +38,7 @@ def test_a_crash_recovery_is_remembered_until_the_properties_change():
 
 def test_a_replicated_database_counts_only_takeovers():
     first = resource("db", None, kind="MariaDB Primary")
-    successor = replace(first, standings=(ReplicaStatus(node="N2", fitness=1, words="is the primary"),))
+    successor = replace(first, standings=(ReplicaStatus(node="N2", fitness=1, words=IsPrimary()),))
 
     assert started(first, 0, online_ms=9_000).start.latest_ms is None
     assert started(successor, 0, online_ms=150).start.latest_ms == 150

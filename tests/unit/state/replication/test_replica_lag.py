@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc.model.facts.replicas.statuses import IsPrimary
 from clussvc.state.replication.replica_lag import (
     DISCONNECTED_TIMEOUT_MS,
     LAG_BYTES_MAX,
@@ -12,7 +13,7 @@ from clussvc.state.replication.replica_lag import (
     ReplicationProgress,
     ReplicaTracker,
 )
-from clussvc.state.replication.statuses import Wording, replica_statuses
+from clussvc.state.replication.statuses import replica_statuses
 
 BOTH = frozenset("BC")
 
@@ -111,10 +112,17 @@ def test_the_lag_of_a_late_replay_grows_although_everything_is_received():
         progress.sample(written, [ReplicaConnection(name="B", confirmed=written, replayed=100)], wall_ms)
 
     primary, replica = replica_statuses(
-        "A", Wording(), progress, in_sync=["A", "B"], remarked=[], late={"B": 100}, excluded={}, wall_ms=150_000
+        "A",
+        IsPrimary(),
+        progress,
+        in_sync=["A", "B"],
+        backlog_ms=lambda _: 0,
+        late={"B": 100},
+        excluded={},
+        wall_ms=150_000,
     )
 
-    assert "200 bytes and 45.0 s behind" in replica.words
+    assert (200, 45_000, True) == (replica.words.lag_bytes, replica.words.lag_ms, replica.words.is_replay_late)
     assert 45_000 == primary.until_ms - replica.until_ms
 
 

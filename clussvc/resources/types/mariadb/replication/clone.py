@@ -16,6 +16,7 @@ from clussvc.plugin import masking
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.replication import make_room
 from clussvc.plugin.types import ClusterError, Process, Resource
+from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.backup.preparation import prepare_command
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.replication.channel import Channel
@@ -131,7 +132,7 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
 def report_deleted(resource: Resource, labels: Sequence[str]) -> None:
     """Record that ``make_room`` has deleted these kept data."""
     for label in labels:
-        resource.report_event(f"the kept data {label} were deleted to save space. They had no commit of their own")
+        resource.report_event(facts.KeptDataDeleted(label=label))
 
 
 def _binlog_position(layout: Layout) -> tuple[str, int]:

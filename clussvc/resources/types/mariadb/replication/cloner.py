@@ -9,6 +9,7 @@ from typing import Final
 
 from clussvc.plugin.replication import delete_kept, make_room
 from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.replication import clone, former_data
 from clussvc.resources.types.mariadb.replication.follower import DIVERGED, ask_primary, connect
 from clussvc.resources.types.mariadb.server.gtid import History
@@ -62,14 +63,16 @@ class Cloner:
             kept = former_data.keep(
                 layout, reason, _primary_history(self._resource, layout, address), self._failed_over(layout, address)
             )
-            places = []
-            if kept.transactions is not None:
-                places.append(f"The transactions that the primary lacks are kept in {kept.transactions}")
-            if reason == DIVERGED and kept.is_expendable:
+            is_superseded = reason == DIVERGED and kept.is_expendable
+            if is_superseded:
                 self._superseded = kept.label
-            else:
-                places.append(f"Its data are kept in {kept.path}")
-            self._resource.report_event(". ".join([f"the replica was cloned, because {cause}", *places]))
+            self._resource.report_event(
+                facts.Cloned(
+                    cause=cause,
+                    transactions_path=str(kept.transactions or ""),
+                    kept_path="" if is_superseded else str(kept.path),
+                )
+            )
         layout.primary_mark.unlink(missing_ok=True)
         layout.write(layout.incoming / UNSTARTED, "")
         layout.incoming.rename(layout.data)

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from clussvc.plugin.replication import Primary, ReplicationTls, is_in_sync
 from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.system_tables import restore_engines
 from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel, Credentials
@@ -27,7 +28,6 @@ CONNECT_TIMEOUT_S: Final = 1.0
 REPORT_TIMEOUT_S: Final = 4.0
 BROKEN_AFTER_S: Final = 10.0
 """A replica is cloned once it has failed at the same transaction for this long."""
-AWAITS_CLONE: Final = "it cannot take over until it has been cloned"
 DIVERGED: Final = "diverged"
 OUTDATED: Final = "outdated"
 UNCERTAIN: Final = "crashed"
@@ -220,7 +220,7 @@ class Follower:
     def _report_doubt(self) -> None:
         """Warn until the clone. A replica that acknowledges in the meantime is listed as in sync."""
         if self.awaits_clone:
-            self._resource.raise_warning("doubt", f"{AWAITS_CLONE}, because {self._crash_check.doubt}")
+            self._resource.raise_warning("doubt", facts.AwaitsClone(doubt=self._crash_check.doubt))
         else:
             self._resource.clear_warning("doubt")
 
@@ -291,7 +291,7 @@ class Follower:
     def _guard(self) -> None:
         expected = {**settings.GUARDED, "read_only": 1, "tx_read_only": 1, "event_scheduler": 0}
         if changed := settings.restore_variables(self._server.control, expected):
-            self._resource.report_event(f"{', '.join(changed)} is not allowed on a replica, and was set back")
+            self._resource.report_event(facts.VariablesRestored(variables=tuple(changed), on_primary=False))
         # It syncs after every event, which is too slow to catch up with a primary that does not wait.
         settings.restore_variables(self._server.control, {"sync_relay_log": int(self._is_awaited)})
 

@@ -16,6 +16,7 @@ from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync
 from clussvc.plugin.takeover import Backlog
 from clussvc.plugin.types import ClusterError, Resource, update_warning
+from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.integrity import lineage
 from clussvc.resources.types.mariadb.integrity.crash_check import CrashCheck
 from clussvc.resources.types.mariadb.integrity.inspector import Inspector
@@ -231,9 +232,10 @@ class LocalReplica:
         """Clone the primary while the server still runs, and then restart it with the new data."""
         resource, old = self._resource, self.follower
         if len(self._rebuilt_s) == REBUILDS_MAX and time.monotonic() < self._rebuilt_s[0] + REBUILD_PERIOD_S:
-            text = f"it was cloned {REBUILDS_MAX} times in {REBUILD_PERIOD_S / 60:g} minutes, and again"
-            remedy = "Remove the cause. The next clone follows after a pause, or after a restart of the resource"
-            resource.raise_warning("clone", f"{text} {REBUILD_CAUSES[reason]}. {remedy}")
+            warning = facts.ClonedTooOften(
+                clones=REBUILDS_MAX, period_ms=round(REBUILD_PERIOD_S * 1000), cause=REBUILD_CAUSES[reason]
+            )
+            resource.raise_warning("clone", warning)
             return
         self.is_cloning = True
         try:
@@ -333,7 +335,7 @@ class LocalReplica:
     def _accept_data(self) -> None:
         doubt = self._crash_check.accept(self.server)
         if doubt:
-            self._resource.report_event(f"the replicas may differ from this server and will be cloned, because {doubt}")
+            self._resource.report_event(facts.ReplicasInDoubt(doubt=doubt))
 
     def schedule_events(self) -> None:
         """Switch the primary's event scheduler as Settings says."""

@@ -9,6 +9,7 @@ from typing import Final
 
 from clussvc.plugin.replication import CommitRule, Observation, ReplicaConnection
 from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb import facts
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.replication.progress import BinlogMeter, Progress
 from clussvc.resources.types.mariadb.replication.unacknowledged import HeldReplies, LockReleaser
@@ -198,7 +199,7 @@ class ReplicationSource:
         """Return whether the server has followed the rule since the last poll, and correct its settings."""
         changed = settings.restore_variables(self._sql, settings.GUARDED)
         if changed:
-            self._resource.report_event(f"{', '.join(changed)} would break the guarantees, and was set back")
+            self._resource.report_event(facts.VariablesRestored(variables=tuple(changed), on_primary=True))
         status = self._status()
         if not self.rule.count:
             return status["status"] == "OFF"
@@ -226,8 +227,7 @@ class ReplicationSource:
             return False
         self._resource.raise_warning(
             "durability:acknowledger",
-            "another replica acknowledges commits in place of the one that is in sync, so a failover can lose them."
-            " Set rpl_semi_sync_slave_enabled=OFF on replicas outside the cluster, and restart their replication",
+            facts.ForeignAcknowledger(),
         )
         return True
 

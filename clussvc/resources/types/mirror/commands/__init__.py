@@ -10,6 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.model.facts.replicas.mirrors import format_size
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes
 from clussvc.plugin.commands.actions import Action, console_actions
@@ -25,7 +26,6 @@ from clussvc.plugin.commands.session import CommandFailed, Session, WaitState
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation
-from clussvc.resources.types.mirror.values import format_size
 
 Mirror = Mapping[str, Any]
 STATUS_DATA_ERROR: Final = 23
@@ -82,8 +82,8 @@ def _screen(found: Sequence[Mirror]) -> Screen:
         lines = [f"{each['name']} in group {each['group']}: {each['state']}{size}, id {each['mirror_id']}"]
         rows = [("NODE", "DISK", "ADDRESS", "ROLE", "IN SYNC", "STATUS")]
         for one in each["nodes"]:
-            in_sync, status = "yes" if one["in_sync"] else "no", one["status"].removeprefix("is ")
-            rows.append((one["node"], one["disk"], one["address"], one["role"] or "-", in_sync, status))
+            in_sync = "yes" if one["in_sync"] else "no"
+            rows.append((one["node"], one["disk"], one["address"], one["role"] or "-", in_sync, one["status"]))
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         lines += ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
         if each["verifying"]:

@@ -16,9 +16,10 @@ from clussvc import api
 from clussvc.api.engine.cluster import Cluster, Failed
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.model.facts.replicas.mirrors import format_size
 from clussvc.model.win32 import Win32
 from clussvc.resources.types.mirror import requests
-from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, format_size
+from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK
 
 XFS_BYTES_MIN: Final = 320 << 20
 SIZE_TOLERANCE: Final = 0.99

@@ -10,6 +10,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.types.base import Resource
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
 from clussvc.resources.types.postgresql.server.health import free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -53,7 +54,7 @@ def ending_readers(resource: Resource, layout: ReplicaLayout) -> Iterator[None]:
             try:
                 with layout.connect() as session:
                     if ended := session.query(END_READERS):
-                        resource.report_event(f"readers blocked the promotion; sessions terminated: {len(ended)}")
+                        resource.report_event(facts.ReadersEnded(sessions=len(ended)))
             except ClusterError as error:
                 if error.code == SERVER_FULL and not done.is_set():
                     free_connections(layout)

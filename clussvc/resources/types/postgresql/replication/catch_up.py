@@ -15,6 +15,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
 from clussvc.plugin.replication.keeper import recorded_set
 from clussvc.plugin.types.base import Copies, Resource
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.replication.peers import Peer
 from clussvc.resources.types.postgresql.replication.sync import create_slot_sql, node_of
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession, literal
@@ -128,10 +129,13 @@ class CatchUp:
         needed = recorded_set(self._copies).read_quorum - 1 - len(counted)
         resource.raise_warning(
             "read-quorum",
-            f"{resource.node_name} may lack commits, and waits for {needed} of these replicas:"
-            f" {', '.join(sorted(self._peers.keys() - counted))}. Start them, let {resource.node_name} reach their"
-            f" TCP port {self._port}, or accept the loss:"
-            f" {command('resource', 'promote', resource.name)} {resource.node_name} --force",
+            facts.AwaitsReadQuorum(
+                node=resource.node_name,
+                needed=needed,
+                missing=tuple(sorted(self._peers.keys() - counted)),
+                port=self._port,
+                command=command("resource", "promote", resource.name, resource.node_name, "--force"),
+            ),
         )
 
     def _fetch(self, node: str) -> None:

@@ -17,6 +17,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.replication.kept_data import new_label
 from clussvc.plugin.types.type_info import PropertyInfo
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.backup import kept_data, pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.catalog import History
@@ -145,8 +146,7 @@ class CloneWorker(Worker):
         if self._clones >= CLONES_MAX:
             self._resource.raise_warning(
                 "base-backup",
-                f"{self._clones} base backups in a row did not catch up, so no more are taken. If the server log"
-                " reports removed WAL, raise KeepMB or set up backups. Then restart this replica",
+                facts.ClonesExhausted(clones=self._clones),
             )
         return self._clones >= CLONES_MAX
 
@@ -192,11 +192,10 @@ class CloneWorker(Worker):
         if label != OLD:
             self._report_kept(label, source)
         elif replaced:
-            self._resource.report_event(f"the data in {layout.data} were replaced by {source}")
+            self._resource.report_event(facts.DataReplaced(path=str(layout.data), source=source))
         if linked:
             self._resource.report_event(
-                f"the link {layout.data} was replaced by a directory, so {linked} is no longer used. To keep the data"
-                f" on that disk, mount it at {layout.directory}",
+                facts.LinkReplaced(path=str(layout.data), target=str(linked), directory=str(layout.directory)),
                 error=True,
             )
 
@@ -224,10 +223,13 @@ class CloneWorker(Worker):
 
     def _report_kept(self, label: str, source: str) -> None:
         is_diverged = label.startswith(kept_data.DIVERGED)
-        cause = "may have commits that the primary lacks" if is_diverged else "could not be repaired"
         self._resource.report_event(
-            f"the data in {self._layout.data} {cause}. They were replaced by {source}, and are kept in"
-            f" {data_sets.directory_of(self._layout, label)} until 'cluster postgresql discard' deletes them",
+            facts.DataSetAside(
+                path=str(self._layout.data),
+                source=source,
+                kept_path=str(data_sets.directory_of(self._layout, label)),
+                is_diverged=is_diverged,
+            ),
             error=is_diverged,
         )
 
@@ -257,7 +259,7 @@ class CloneWorker(Worker):
         except ClusterError as error:
             if error.code in ("not-permitted", "leader-refuses"):
                 raise
-            self._resource.report_event(f"the primary is copied, because the newest backup cannot be used: {error}")
+            self._resource.report_event(facts.BackupUnusable(error=str(error)))
             self._remove_staged()
             return False
         self._layout.write(FROM_BACKUP, "")
@@ -341,10 +343,7 @@ class CloneWorker(Worker):
         argv = [str(programs / "pg_controldata"), str(self._new)]
         done = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"})
         if lacking := adapt_inherited(self._layout, self._new, data_directory.parse_control(done.output)):
-            self._resource.report_event(
-                f"the source keeps {', '.join(lacking)} outside its data directory, so this replica uses defaults."
-                " Put its settings and access rules into the properties Settings and Access"
-            )
+            self._resource.report_event(facts.SettingsNotCopied(files=tuple(lacking)))
 
     def _remove_staged(self) -> None:
         data_sets.remove(self._layout, NEW)
@@ -363,7 +362,7 @@ class CloneWorker(Worker):
                 self._resource.raise_warning("base-backup", text)
                 return
             self._remove_old()
-            self._resource.report_event(f"the outdated data in {self._layout.data} were removed to make room")
+            self._resource.report_event(facts.DataRemoved(path=str(self._layout.data)))
 
     def _remove_old(self) -> None:
         save_node_files(self._layout)
@@ -374,7 +373,7 @@ class CloneWorker(Worker):
         """Report the cause, and set the time of the next attempt."""
         started = error.code != "leader-refuses"
         if started or error.message == self._last_error:  # A new primary refuses replicas for a moment.
-            self._resource.raise_warning("base-backup", f"the base backup failed and will be retried: {error.message}")
+            self._resource.raise_warning("base-backup", facts.CloneFailed(error=error.message))
         self._last_error = error.message
         self._retry_at_s = time.monotonic() + (self._pause_s if started else RETRY_S)
         if started:

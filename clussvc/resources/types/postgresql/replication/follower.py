@@ -19,6 +19,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.plugin.sdk.listening import PORT_TAKEN
 from clussvc.plugin.types.base import text_property
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -439,7 +440,7 @@ class Follower:
         try:
             directory = keep_diverged_wal(self._layout, ours, fork)
         except (ClusterError, OSError) as error:
-            self._resource.report_event(f"the WAL that the primary lacks cannot be kept: {error}")
+            self._resource.report_event(facts.WalNotKept(error=str(error)))
         else:
             self._resource.log_information(f"the WAL that the primary lacks is kept in {directory}")
 
@@ -496,7 +497,7 @@ class Follower:
         needed_bytes = max(FREE_BYTES_MIN, ArchiveSpool(self._layout).segment_bytes())
         for directory in (self._layout.data, self._layout.data / "pg_wal"):
             if directory.free_bytes() < needed_bytes:
-                text = f"the disk of {directory} has no room for more WAL. Free some space, or enlarge it"
+                text = facts.NoRoomForWal(path=str(directory))
                 self._resource.raise_warning("replication", text)
                 self._stuck_s = None
                 return True

@@ -10,9 +10,11 @@ from collections.abc import Callable, Collection
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.replicas.statuses import AwaitsConfirmation
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.suggestions import command
 from clussvc.plugin.types.base import Copies, Resource
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -41,10 +43,7 @@ def await_confirmation(resource: Resource, copies: Copies) -> Copies:
     restore is meant to undo.
     """
     node = resource.node_name
-    text = (
-        "is a restored backup and waits for confirmation. To discard all later commits on all nodes, run:"
-        f" {command('resource', 'promote', resource.name)} {node} --force. To keep them, move the group to another node"
-    )
+    text = AwaitsConfirmation(command=command("resource", "promote", resource.name, node, "--force"))
     resource.log_warning(f"the database on {node} {text}")
 
     def term_is_over() -> bool:
@@ -71,9 +70,10 @@ def await_positions(resource: Resource, copies: Copies) -> Copies:
             return True
         resource.raise_warning(
             "forced-start",
-            f"the quorum was forced, and {', '.join(history.awaited)} may have later commits. Start the replicas "
-            f"there, or discard those commits: {command('resource', 'promote', resource.name)}"
-            f" {resource.node_name} --force",
+            facts.AwaitsPositions(
+                nodes=history.awaited,
+                command=command("resource", "promote", resource.name, resource.node_name, "--force"),
+            ),
         )
         return False
 

@@ -19,6 +19,7 @@ from clussvc.model.resources.durability import NodeOptions
 from clussvc.plugin.sdk.server import listed
 from clussvc.plugin.types.base import update_warning
 from clussvc.plugin.types.type_info import PropertyInfo
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in
@@ -229,7 +230,7 @@ class SlotWorker(Worker):
                 # It is left from this node's time as the primary, and would stop the synchronization of all slots.
                 dropped = _drop(session, slot.name, only_on_standby=True)
                 if dropped and original is None:
-                    server.resource.report_event(f"the logical slot {slot.name} was dropped, as the primary lacks it")
+                    server.resource.report_event(facts.SlotDropped(slot=slot.name))
         expected = [each for each in theirs.values() if each.name in wanted or (synchronizes and each.failover)]
         if any(each.logical for each in expected):
             _wake_slot_sync(session, self.server.layout.user)

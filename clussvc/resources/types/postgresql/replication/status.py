@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from clussvc.model.sentences.replica_status import CANNOT_LOWER, RESTART_PENDING
+from clussvc.model.facts.replicas.statuses import SettingsLowered, SettingsPending, SlotRetainsWal
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, PENDING
 from clussvc.resources.types.postgresql.server.connection import Row
 
@@ -26,11 +26,11 @@ from pg_settings as used where pending_restart order by name
 def remarks(run_query: Callable[[str], list[Row]]) -> Iterator[str]:
     """Yield notes on the primary for administrators."""
     if pending := run_query(PENDING)[0][0]:
-        yield f"{RESTART_PENDING}{pending}"
+        yield SettingsPending(settings=tuple(pending.split(", ")))
         if lowered := [name for name, used, wanted in run_query(PENDING_VALUES) if _is_lowered(name, used, wanted)]:
-            yield f"{CANNOT_LOWER}{', '.join(lowered)}"
+            yield SettingsLowered(settings=tuple(lowered))
     for name, lost in run_query(HEAVY_SLOTS):
-        yield f"the slot {name} " + ("was invalidated at KeepMB" if lost == "t" else "retains much WAL, up to KeepMB")
+        yield SlotRetainsWal(slot=name, invalidated=lost == "t")
 
 
 def _is_lowered(name: str, used: str, wanted: str) -> bool:

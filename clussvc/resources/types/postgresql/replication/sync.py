@@ -28,7 +28,6 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.model.sentences.replica_status import IS_PRIMARY
 from clussvc.plugin.replication.keeper import (
     FAST_POLL_INTERVAL_S,
     FAST_POLL_PERIOD_S,
@@ -36,6 +35,7 @@ from clussvc.plugin.replication.keeper import (
     SyncSetKeeper,
 )
 from clussvc.plugin.types.base import Copies, Resource
+from clussvc.resources.types.postgresql import facts
 from clussvc.resources.types.postgresql.config.roles import REWIND_FUNCTIONS
 from clussvc.resources.types.postgresql.replication.blockers import END_EXCESS_COMMITS, END_SLOT_SYNC
 from clussvc.resources.types.postgresql.replication.branches import store_branch
@@ -49,7 +49,6 @@ from clussvc.resources.types.postgresql.server.connection import Row, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.state.replication.durability import CommitRule
 from clussvc.state.replication.replica_lag import Observation, ReplicaConnection
-from clussvc.state.replication.statuses import Wording
 from clussvc.state.replication.sync_set import Names
 
 APPLY_TIMEOUT_S: Final = 5.0
@@ -142,6 +141,7 @@ class SyncStandbyManager(SyncSetKeeper):
 
     compares_replicas: ClassVar[bool] = True
     writes_markers: ClassVar[bool] = True
+    replay_advice = "Check pg_is_wal_replay_paused() and the long queries there"
 
     def __init__(
         self, resource: Resource, layout: ReplicaLayout, copies: Copies, on_deposed: Callable[[str], None]
@@ -173,12 +173,6 @@ class SyncStandbyManager(SyncSetKeeper):
         """
         ((timeline, self._system),) = self.query(IDENTITY)
         self._timeline = int(timeline[:8], 16)
-        self.wording = Wording(
-            primary=f"{IS_PRIMARY} on timeline {self._timeline}",
-            streams=f"streams timeline {self._timeline}",
-            writes="WAL",
-            replay_advice="Check pg_is_wal_replay_paused() and the long queries there",
-        )
         self._skipped = SkippedTimelines(self._layout, skipped)
         self._mark_forced_start()
         store_branch(self._layout, self.query)
@@ -322,9 +316,7 @@ class SyncStandbyManager(SyncSetKeeper):
         password, found = self._layout.password, self.query(ROLE_STATE)
         if (password, found) != self._password:
             if password == self._password[0]:
-                self._resource.report_event(
-                    f"the role {ROLE} was changed; its password was reset to the Password of the replicas"
-                )
+                self._resource.report_event(facts.PasswordReset(role=ROLE))
             self.query(QUIET)
             try:
                 assert self._session is not None

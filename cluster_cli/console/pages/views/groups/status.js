@@ -38,11 +38,11 @@ export function nodesOf({ node, instances }) {
 
 // Describes a replica, such as "Replica, in sync, lag 0 B". Empty for an instance that does not replicate.
 export function replicationOf(instance) {
-  const { role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, exclusion, candidate, progress } = instance;
+  const { role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, candidate, progress } = instance;
   if (role !== "replica") return capitalized(role);
-  if (progress) return `Replica, ${progress.replace(/^is /, "")}`;
+  if (progress) return `Replica ${progress}`;
   const lag = lagBytes !== null && `lag ${bytes(lagBytes)}${lagBytes && lagMs ? ` (${duration(lagMs)})` : ""}`;
-  const sync = inSync ? "in sync" : (exclusion?.replace(/^is /, "") ?? "not in sync");
+  const sync = inSync ? "in sync" : (instance.exclusion_label ?? "not in sync");
   const promotion = candidate !== undefined && (candidate ? "candidate" : "not a candidate");
   return ["Replica", inSync === null ? promotion : sync, lag].filter(Boolean).join(", ");
 }

@@ -119,7 +119,13 @@ def b_is_stale(running):
 
 
 def test_a_node_without_a_copy_does_not_start(nodes):
-    assert "has never received the directory" in nodes.site.fails(nodes.on("B"))
+    (nodes["A"] / ".synced").touch()
+
+    assert "B has no copy" in nodes.site.fails(nodes.on("B"))
+
+
+def test_a_first_deployment_says_that_no_node_has_a_copy(nodes):
+    assert "no node has a copy yet. To use B's files, run 'touch " in nodes.site.fails(nodes.on("B"))
 
 
 def test_the_last_round_carries_changes_and_keeps_what_it_deletes(running):

@@ -1,0 +1,1 @@
+"""Facts about replicated data: databases, mirrored disks and synced folders."""
