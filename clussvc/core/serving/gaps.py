@@ -43,7 +43,7 @@ class Gap:
     cause: str
     began: Moment
     ended: Moment | None = None
-    planned: bool = False
+    certain: bool = True
 
     def with_ages(self, now_ms: int) -> ServingGap:
         """Return the gap for a proposal at this time."""
@@ -52,7 +52,7 @@ class Gap:
             group=self.group,
             key=self.key,
             cause=self.cause,
-            planned=self.planned,
+            certain=self.certain,
             earliest_ago_ms=now_ms - self.began.earliest_ms,
             began_ago_ms=now_ms - self.began.likely_ms,
             latest_ago_ms=now_ms - self.began.latest_ms,

@@ -108,7 +108,8 @@ class ServingReports:
         for began, ended_ms in pauses:
             ended = Moment.between(ended_ms, ended_ms)
             for gap in self._gaps_of_node(config, groups, OwnerPaused(node=context.name), began):
-                queue.add(replace(gap, ended=ended))
+                # A stop of the service process alone looks the same, and the resources then keep serving.
+                queue.add(replace(gap, ended=ended, certain=False))
         self.isolation.step()
         if self._problems or queue.open or self.isolation.since:
             self._follow_groups(config, groups, suspended)
