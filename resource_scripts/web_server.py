@@ -39,7 +39,9 @@ def ready(values: Any) -> str:
         _bind(address, port, any_address=True)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            return _port_taken(address, port)
+            from clussvc.model.facts.resources.readiness import InUse
+
+            return InUse(problem=_port_taken(address, port))
     return ""
 
 
@@ -94,8 +96,8 @@ def _port_taken(address: str, port: int) -> str:
                 with contextlib.suppress(FileNotFoundError):
                     if os.readlink(f"/proc/{pid}/fd/{descriptor}") in sockets:
                         name = Path(f"/proc/{pid}/comm").read_text(errors="replace").strip()
-                        return f"port {port} is taken on this node by {name} (pid {pid})"
-    return f"port {port} is taken on this node ('ss -ltnp' shows by what)"
+                        return f"port {port} is taken by {name} (pid {pid})"
+    return f"port {port} is taken ('ss -ltnp' shows by what)"
 
 
 def _listening_sockets(address: str, port: int) -> set[str]:

@@ -19,7 +19,6 @@ READERS = (
     "clussvc/migrations/",
     "clussvc/model/sentences/",
     "clussvc/groups/reporting/conditional.py",
-    "clussvc/model/resources/failures.py",
 )
 """The modules that may read sentences. The second defines the format of a stored failure."""
 IMPORTERS = "cluster_cli/importers/"
@@ -57,7 +56,6 @@ PRESENTATION = {
     # These fit a text into another sentence or a table.
     "diagnostics/explain/placement.py": {"it ", "the "},
     "diagnostics/resilience.py": {" is down"},
-    "patching/": {"crash loop: "},
     "types/network/interface_check.py": {
         "this node",
         "error.message.replace('this node', trial.node or 'this node', 1)",

@@ -9,6 +9,7 @@ from typing import Any, Generic, TypeVar
 from clussvc.admin.access import ClusterAccess
 from clussvc.api.engine.typed_state import from_json, to_json
 from clussvc.api.requests import Plain
+from clussvc.model.facts.texts import facts_of, with_facts, with_texts
 
 Q = TypeVar("Q")
 A = TypeVar("A")
@@ -38,11 +39,13 @@ class NodeTopic(Generic[Q, A]):
 
     def reply(self, question: Mapping[str, Any], answer: Callable[[Q], A]) -> Plain:
         """Answer a question that has arrived."""
-        return to_json(answer(from_json(self.question, question)))
+        result = answer(from_json(self.question, question))
+        return with_facts(to_json(result), facts_of(result))
 
     def _parse(self, reply: Mapping[str, Any] | None) -> A | NoAnswer:
         if reply is None:
             return NoAnswer("it is unknown")
         if "silent" in reply:
             return NoAnswer(reply["silent"])
-        return from_json(self.answer, reply)
+        plain = with_texts(reply, lambda text, _: str(text))
+        return with_facts(from_json(self.answer, plain), facts_of(reply))

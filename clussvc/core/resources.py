@@ -108,6 +108,7 @@ class LocalResources:
         self.autonomy = Autonomy(context, self.monitors, self._notices)
         self.serving = ServingReports(context)
         self.report_due = False
+        self._last_report: tuple[RequestId, ReportStates] | None = None
         self._unanswered: tuple[RequestId, int] | None = None
         """The latest attempt to report states, and the time of the first one that the log has not answered."""
         """Whether resource states may have changed since they were last proposed."""
@@ -545,6 +546,7 @@ class LocalResources:
             self._unanswered = None
             return
         request = context.propose(STATE_REPORT, report, request=self._failures.request if report.failures else None)
+        self._last_report = request, report
         self._unanswered = request, self._unanswered[1] if self._unanswered else context.now_ms
         if len(report.lines) + len(report.failures) < LINES_PER_REPORT_MAX:
             self._begin_gap(STATE_REPORT, config)
@@ -597,6 +599,8 @@ class LocalResources:
         """Complete whatever was proposed under ``request``."""
         context, config = self._context, self._context.config
         self._failures.settled(request, recorded=refusal is None)
+        if self._last_report is not None and self._last_report[0] == request and refusal is None:
+            self.groups.report_recorded(self._last_report[1])
         change = self._properties.settled(request)
         if change is not None and refusal is not None:
             message = f"A property set by a resource was not stored: {refusal.message}"

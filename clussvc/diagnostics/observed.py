@@ -27,11 +27,12 @@ from dataclasses import replace
 from clussvc.groups.autonomy.observation import with_held_instances
 from clussvc.model.config import Config
 from clussvc.model.facts.nodes.down import HandedOver
+from clussvc.model.facts.resources.details import CrashLoop, FailedElsewhere
+from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
-from clussvc.model.sentences.details import is_crash_loop
+from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import NodePhase, NodeState, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.state.result import with_resources
@@ -175,13 +176,14 @@ def _as_failed(config: Config, resource: Resource) -> Resource | None:
         return replace(resource, state=ResourceState.FAILED, detail=resource.warnings[IGNORED_FAILURE])
     if resource.state is ResourceState.ONLINE or not resource.persistent_state:
         return None
-    if is_crash_loop(resource.detail):
+    if isinstance(resource.detail, CrashLoop):
         return replace(resource, state=ResourceState.FAILED)
     if all(each.recovered for each in resource.failures):
         return None
     if sum(each.count for each in resource.failures) <= resource.restart_threshold + 1:
         return None
     last = resource.failures[-1]
-    here = last.node == config.groups[resource.group].owned
-    detail = last.detail if here else f"it last failed on {config.node_name(last.node)}: {root_cause(last.detail)}"
+    detail = last.detail
+    if last.node != config.groups[resource.group].owned:
+        detail = FailedElsewhere(node=config.node_name(last.node), cause=cause_of(last.detail))
     return replace(resource, state=ResourceState.FAILED, detail=detail)

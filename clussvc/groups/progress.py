@@ -34,16 +34,13 @@ from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait
 from clussvc.groups.resources.restart_policy import RESTART_BACKOFF_MS
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.details import CrashLoop, RestartDue, StopFailed, Waiting
+from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.resources.conditions import reload_due_key
-from clussvc.model.resources.failures import (
-    IGNORED_FAILURE,
-    failed_operation,
-    root_cause,
-)
-from clussvc.model.sentences.details import is_crash_loop, is_restart_due, reports_waiting
+from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.user_input.programs import (
     LIVENESS_CHECK,
@@ -148,9 +145,9 @@ def _of_settling(config: Config, group: Group) -> Progress:
     )
     programs = [resource for resource in members if resource.persistent_state and _is_unchecked(config, resource)]
     for program in programs:
-        if program.failures and (is_crash_loop(program.detail) or program.state is ResourceState.FAILED):
+        if program.failures and (isinstance(program.detail, CrashLoop) or program.state is ResourceState.FAILED):
             last = program.failures[-1]
-            why = f"Resource '{program.name}' has failed on {config.node_name(last.node)} ({root_cause(last.detail)})."
+            why = f"Resource '{program.name}' has failed on {config.node_name(last.node)} ({cause_of(last.detail)})."
             return Progress(stage=Stage.FAILED, why=why)
     if new := [program.name for program in programs if program.unproven and not program.restart_pending]:
         return Progress(stage=Stage.PENDING, why=f"{new[0]} is new.", waits_for=f"{', '.join(new)} to keep running")
@@ -219,7 +216,7 @@ def _waits_for_retry(config: Config, resource: Resource) -> bool:
         return group.failover.resource == resource.id and next(untried, None) is None
     # An administrator who has raised RestartThreshold expects the slow restarts to be awaited too.
     is_expected = resource.restart_threshold > _QUICK_RESTARTS and counts[group.owned] <= resource.restart_threshold
-    return is_restart_due(resource.detail) and not is_expected
+    return isinstance(resource.detail, RestartDue) and not is_expected
 
 
 def _failed_resources(config: Config, status: GroupSummary) -> list[Resource]:
@@ -228,7 +225,7 @@ def _failed_resources(config: Config, status: GroupSummary) -> list[Resource]:
 
 def _with_cause(resource: Resource, view: LiveView) -> str:
     detail = detail_of(resource, view)
-    return f"{resource.name} ({root_cause(detail)})" if detail else resource.name
+    return f"{resource.name} ({cause_of(detail)})" if detail else resource.name
 
 
 def _failed_start(config: Config, view: LiveView, resource: Resource) -> Progress | None:
@@ -236,7 +233,7 @@ def _failed_start(config: Config, view: LiveView, resource: Resource) -> Progres
     for member in resource_instances(config, resource) or (resource,):
         status = group_summary(config, config.groups[member.group])
         if _waits_for_retry(config, member):
-            why = f"Resource '{member.name}' on {status.node} has failed ({root_cause(detail_of(member, view))})."
+            why = f"Resource '{member.name}' on {status.node} has failed ({cause_of(detail_of(member, view))})."
             return Progress(stage=Stage.FAILED, why=why)
         if member.state is not ResourceState.OFFLINE or _online_stage(config, status) is not Stage.FAILED:
             continue
@@ -258,9 +255,7 @@ def _group_waits_for(status: GroupSummary) -> str:
 
 
 def _pending_reason(resource: Resource) -> str:
-    return (
-        resource.detail if reports_waiting(resource.detail) or is_crash_loop(resource.detail) else resource.state.value
-    )
+    return resource.detail if isinstance(resource.detail, Waiting | CrashLoop) else resource.state.value
 
 
 def of_resource(config: Config, view: LiveView, resource: Resource, operation: Operation) -> Progress:
@@ -273,7 +268,7 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
         phrase = "is starting" if operation is Operation.RESOURCE_ONLINE else "is stopping"
     elif isinstance(status.state, ResourceState) and status.state.pending:
         phrase = status.state.phrase
-    detail = f" ({root_cause(status.detail)})" if status.detail else ""
+    detail = f" ({cause_of(status.detail)})" if status.detail else ""
     reason = f"Resource '{resource.name}' on {status.node} {phrase}{detail}."
     wanted = ResourceState.ONLINE if operation is Operation.RESOURCE_ONLINE else ResourceState.OFFLINE
     if any(IGNORED_FAILURE in each.warnings for each in (resource, *resource_instances(config, resource))):
@@ -355,7 +350,7 @@ def _stop_failure(config: Config, group: Group) -> str | None:
     for member in (group, *closure(group, lambda provider: stopping_dependents(config, provider))):
         for resource in config.resources_of(member.id):
             details = (resource.detail, *(each.detail for each in resource.failures[-1:] if not each.recovered))
-            if resource.state is ResourceState.FAILED and "stop" in map(failed_operation, details):
+            if resource.state is ResourceState.FAILED and any(map(StopFailed.occurs_in, details)):
                 return f"{resource.name} has failed to stop"
     return None
 

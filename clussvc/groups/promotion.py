@@ -14,9 +14,9 @@ from functools import partial
 
 from clussvc.groups.switchover import broken_replication, data_obstacle
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.failures import failed_operation
 from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import (
     INFINITY,
@@ -139,7 +139,7 @@ def _lost_election(config: Config, leadership: Resource, owner: NodeId) -> str |
     latest = max(leadership.failures, key=lambda each: each.last_ms, default=None)
     if latest is None or latest.node != owner or latest.recovered or owner in leadership.in_step:
         return None
-    if failed_operation(latest.detail) != "start" or not uses_scores(config, leadership):
+    if failure_in(latest.detail).operation is not FailedOperation.START or not uses_scores(config, leadership):
         return None
     failed, group = {each.node for each in leadership.failures if not each.recovered}, config.groups[leadership.group]
     for replica in replicas_of(config, leadership):

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.failures import FailedOnNode, FailedOperation, cause_of, failure_in
+from clussvc.model.facts.resources.readiness import NodeNotReady
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.failures import failed_operation, naming_node, root_cause
 
 
 def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
@@ -24,8 +25,7 @@ def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId,
         for resource in needed:
             reason = node.unready.get(resource.id)
             if reason is not None:
-                reason = naming_node(reason, node.name).rstrip(".")
-                found[node.id] = f"{node.name} is not ready for {resource.name}: {reason}"
+                found[node.id] = NodeNotReady(node=node.name, resource=resource.name, problem=reason)
                 break
     return found
 
@@ -44,9 +44,9 @@ def unresolved_failures(
         for failure in each.failures
         if not failure.ran_again and failure.node in config.nodes
         if not failure.recovered or now_ms - failure.last_ms < each.restart_period_ms
-        if not starts_only or failed_operation(failure.detail) == "start"
+        if not starts_only or failure_in(failure.detail).operation is FailedOperation.START
     }
 
 
 def _describe_failure(resource: str, node: str, detail: str) -> str:
-    return f"{resource} has failed on {node} ({naming_node(root_cause(detail), node)})"
+    return FailedOnNode(resource=resource, node=node, cause=cause_of(detail))

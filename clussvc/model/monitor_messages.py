@@ -322,12 +322,6 @@ class ResourceReported:
     """It failed because an essential process exited by itself, and not by a signal."""
 
 
-DRAINED_CHECKPOINT = 0xFFFF_FFFF
-"""The progress with which a load-balancing host reports that its servers may stop, although it is not offline yet."""
-DRAINED_DETAIL = f"checkpoint {DRAINED_CHECKPOINT}"
-"""That progress as ``ResourceReported.detail``. A field of its own would change the frozen restart protocol 1."""
-
-
 @tagged("CommandRefused")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorCommandRefused:
@@ -441,8 +435,6 @@ NOTICE_LENGTH_MAX = 600
 """The maximum length of a warning, an event or the reason for a failed reload."""
 WARNINGS_MAX = 16
 """The maximum number of simultaneous warnings of one resource."""
-RESTART_PENDING_PREFIX = "a restart is needed to apply "
-"""The start of the warning with the key below. The names of the properties follow."""
 KILLED_KEY = "killed-in-planned-stop"
 """The key of the WarningChanged that reports a kill during a planned stop. The service makes it an error event."""
 RESTART_PENDING_KEY = "clussvc-restart-pending"

@@ -16,10 +16,11 @@ from functools import partial
 from typing import Final, TypeVar
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.details import Started
+from clussvc.model.facts.resources.suspension import StepFailed
 from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
 from clussvc.model.resources.conditions import reload_due_key
 from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOADED_ON_REQUEST, reload_warning
 from clussvc.monitor.calls.data_reporter import report_start
 from clussvc.monitor.calls.replica_reporter import new_reporter
@@ -492,12 +493,11 @@ def _poll_timeout_ms(instance: object) -> int:
 
 
 def _online_detail(slot: ResourceSlot, instance: object, *, can_freeze: bool) -> str:
-    words = []
-    if slot.suspension_obstacle or not can_freeze:
-        words.append(NOT_SUSPENDABLE)
-    if isinstance(instance, RunsPrograms) and not instance.start_proves_readiness():
-        words.append(READINESS_UNKNOWN)
-    return " ".join(words)
+    is_suspendable = can_freeze and not slot.suspension_obstacle
+    proves_readiness = not isinstance(instance, RunsPrograms) or bool(instance.start_proves_readiness())
+    if is_suspendable and proves_readiness:
+        return ""
+    return Started(is_suspendable=is_suspendable, proves_readiness=proves_readiness)
 
 
 def _suspension_obstacle(slot: ResourceSlot) -> str:
@@ -508,7 +508,7 @@ def _suspension_obstacle(slot: ResourceSlot) -> str:
     try:
         return plain_text(instance.running_suspension_obstacle())
     except Exception as error:  # noqa: BLE001 -- the resource runs all the same
-        return f"suspension_obstacle failed: {describe_error(error)}"
+        return StepFailed(step="suspension_obstacle", error=describe_error(error))
 
 
 def _returns_late(aborted: Call | None, limit_ms: int) -> bool:

@@ -7,6 +7,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
+from clussvc.model.facts.fact import masked_fact
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     NOTICE_LENGTH_MAX,
@@ -95,4 +97,9 @@ def notice_key(key: str) -> str:
 
 def notice_text(text: str) -> str:
     """Return a text as one line that fits into a notice."""
-    return masking.head(" ".join(plain_text(text).split()), NOTICE_LENGTH_MAX)
+    return fitted(one_line(text), NOTICE_LENGTH_MAX, masking.head)
+
+
+def one_line(text: str) -> str:
+    """Return a text without line breaks. A fact stays one."""
+    return masked_fact(plain_text(text), lambda plain: " ".join(plain.split()), "...")

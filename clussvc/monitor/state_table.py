@@ -11,6 +11,8 @@ from functools import partial
 from typing import Final
 
 from clussvc.model.errors import ProgramCrashed
+from clussvc.model.facts.resources.causes import CallTimedOut
+from clussvc.model.facts.resources.details import ResumeFailed, StartFailed, StopFailed
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -137,7 +139,7 @@ class StateTable:
         if call.aborted or suspension is None:
             self.terminate(slot, None, "")  # Its last step may have come after the termination.
         elif isinstance(outcome, Exception):
-            self.terminate(slot, ResourceState.FAILED, f"resume failed: {describe_error(outcome)}")
+            self.terminate(slot, ResourceState.FAILED, ResumeFailed(failure=describe_error(outcome)))
         elif not slot.handle.end_suspension():
             self.terminate(slot, ResourceState.FAILED, "the lease of this node expired while it was resuming")
         else:
@@ -162,7 +164,7 @@ class StateTable:
         if isinstance(outcome, Exception):
             slot.handle.end_run()
             slot.state = ResourceState.FAILED
-            self.report_state(slot, f"online failed: {describe_error(outcome)}")
+            self.report_state(slot, StartFailed(failure=describe_error(outcome)))
         else:
             slot.state = ResourceState.ONLINE
             # The poll makes a replica start replicating.
@@ -288,7 +290,7 @@ class StateTable:
         slot.termination = None
         if isinstance(outcome, Exception):
             slot.state = ResourceState.FAILED
-            self.report_state(slot, f"it could not be terminated: {describe_error(outcome)}")
+            self.report_state(slot, StopFailed(failure=describe_error(outcome)))
         elif termination.report is not None:
             slot.state = termination.report
             self.report_state(slot, termination.detail, terminated=termination.report is ResourceState.FAILED)
@@ -354,18 +356,19 @@ class StateTable:
         )
 
     def _handle_timeout(self, slot: ResourceSlot, call: Call) -> None:
-        text = f"{call.kind.value} did not return within its limit of {call.timeout_ms} ms (event 1232)"
+        text = CallTimedOut(call=call.kind.value, limit_ms=call.timeout_ms)
         self.log(slot, LogLevel.ERROR, text)
         if call.kind is CallKind.TERMINATE and slot.termination is not None and slot.termination.call is call:
             sweep = self.calls.begin(slot, CallKind.TERMINATE, lambda: self._entry.sweep(slot), TERMINATE_TIMEOUT_MS)
-            slot.termination.call, slot.termination.detail = sweep, slot.termination.detail or text
+            slot.termination.call = sweep
+            slot.termination.detail = slot.termination.detail or StopFailed(failure=text)
         elif call.kind is CallKind.ONLINE and slot.state is ResourceState.ONLINE_PENDING:
-            self.terminate(slot, ResourceState.FAILED, text)
+            self.terminate(slot, ResourceState.FAILED, StartFailed(failure=text))
         elif slot.state is ResourceState.OFFLINE_PENDING and call.kind in _BEFORE_OFFLINE:
             slot.handle.report_kill(f"{call.kind.value} did not return within {call.timeout_ms / 1000:g} s")
             self.terminate(slot, ResourceState.OFFLINE, f"{text}, so it was terminated")
         elif call.kind is CallKind.RESUME and not call.aborted:
-            self.terminate(slot, ResourceState.FAILED, text)
+            self.terminate(slot, ResourceState.FAILED, ResumeFailed(failure=text))
         elif call.kind in (CallKind.POLL, CallKind.RELOAD, CallKind.EVENT):
             call.abort()
             self.fail(slot, text)

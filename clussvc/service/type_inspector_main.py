@@ -19,6 +19,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.texts import facts_of
 from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ABSENT_PATHS
@@ -246,7 +247,8 @@ def main() -> int:
     # The service may die in the middle of a request, or before the reply.
     with contextlib.suppress(BrokenPipeError), answers:
         while (line := questions.readline()).endswith("\n"):
-            print(json.dumps(answer(json.loads(line)), ensure_ascii=False), file=answers, flush=True)
+            reply = answer(json.loads(line))
+            print(json.dumps({**reply, "facts": facts_of(reply)}, ensure_ascii=False), file=answers, flush=True)
     return 0
 
 

@@ -247,7 +247,7 @@ class FakeAccess:
             return {"silent": "it is unreachable"}
         programs = [values.get("CommandLine") for _, values in resources]
         lacking = self.lacking_programs.get(node, ())
-        problems = [[f"there is no program {name} on this node"] * (name in lacking) for name in programs]
+        problems = [[f"there is no program {name}"] * (name in lacking) for name in programs]
         return {"problems": problems, "unexamined": [[] for _ in programs]}
 
     def _restart(self, name, process):

@@ -11,8 +11,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.history import recorded
+from clussvc.model.facts.resources.details import RestartPending, StartFailed
 from clussvc.model.ids import NodeId
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.records import Selection
 from clussvc.model.view import SuspensionView
 from clussvc.state.updates import (
@@ -191,7 +192,7 @@ def test_a_database_explains_why_its_replicas_are_out_of_sync(cluster):
 def test_predictions_name_a_recent_failure_on_the_target_until_the_group_has_run_there(cluster, monkeypatch):
     monkeypatch.setattr(cluster.access, "_now_ms", lambda: time.time_ns() // 1_000_000)
     cluster("group WEB /setowners:NODE1,NODE2,NODE3")
-    failure = ResourceFailure(resource=cluster.resource("APP").id, detail="online failed: no port", count=1)
+    failure = ResourceFailure(resource=cluster.resource("APP").id, detail=StartFailed(failure="no port"), count=1)
     cluster.access.hold = True
     cluster("group WEB /online /wait:0", status=997 & 0xFF)
     cluster.access.hold = False
@@ -221,7 +222,7 @@ def test_predictions_follow_the_planner_if_a_node_has_not_yet_reported_that_it_i
 def test_status_shows_the_address_in_use_until_the_resource_restarts(cluster):
     cluster("res IP /create /group:WEB '/type:IP Address' /priv Address=10.0.0.200 SubnetMask=255.255.255.0")
     cluster("group WEB /online", "res IP /priv Address=10.0.0.201", "res IP /priv Address=10.0.0.202")
-    text, address = f"{RESTART_PENDING_PREFIX}Address", cluster.resource("IP").id
+    text, address = RestartPending(properties=("Address",)), cluster.resource("IP").id
     cluster.access.execute(SetResourceWarning(resource=address, node=NodeId(1), key=RESTART_PENDING_KEY, text=text))
 
     (row,) = health(cluster)["groups"]

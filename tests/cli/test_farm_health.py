@@ -9,7 +9,8 @@ import shlex
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.reports import Severity
 from clussvc.state.updates import SetResourceWarning
 from cluster_cli import nlb_main
@@ -153,7 +154,7 @@ def test_a_machine_serves_only_with_its_whole_team(run, command, stopped, other)
 )
 def test_a_change_and_its_restart_announce_the_same_order(run, access, change, order):
     assert f"restart {order}" in run(f"cluster res FARM /priv {change}")[1]
-    config, text = access.config(), RESTART_PENDING_PREFIX + change.partition("=")[0]
+    config, text = access.config(), RestartPending(properties=(change.partition("=")[0],))
     for host in (each for each in config.resources.values() if each.instance_of is not None):
         node = config.groups[host.group].owned
         access.execute(SetResourceWarning(resource=host.id, node=node, key=RESTART_PENDING_KEY, text=text))

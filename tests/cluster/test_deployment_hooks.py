@@ -59,7 +59,7 @@ def test_releases_are_prepared_migrated_and_run(formed, directory):
     assert (log.count("fetched"), log.count("settings of 1")) == (3, 1)
 
     failing = document(directory, 2, "cat /run/shop.conf; echo $PASSWORD; exit 3")
-    assert "status 3: settings of 2" in output(node.cluster("deploy", failing), 1)
+    assert "status 3. Output: settings of 2" in output(node.cluster("deploy", failing), 1)
     done = node.cluster("resource", "run", "web", "--", "sh", "-c", "id -un; pwd; cat /run/shop.conf >&2; exit 42")
     assert (done.returncode, done.stdout) == (42, "nobody\n/run/shop/1\n"), done.stderr
     assert "settings of 1" in done.stderr

@@ -331,8 +331,8 @@ def test_preflight_refuses_a_deployment_and_a_rollback_and_names_a_node_that_is_
     world.access.lacking_programs = {"NODE2": ["/v1", "/v3"]}
     world.access.kill("NODE3")
 
-    assert "there is no program /v3 on NODE2" in refusal(world, deploy("/v3")).message
-    assert "there is no program /v1 on NODE2" in refusal(world, api.deployment.roll_back("WEB")).message
+    assert "there is no program /v3" in refusal(world, deploy("/v3")).message
+    assert "there is no program /v1" in refusal(world, api.deployment.roll_back("WEB")).message
     assert world.send(api.operation.preview(deploy("/v4")))["warnings"] == ["NODE3 was not checked: it is unreachable."]
 
 

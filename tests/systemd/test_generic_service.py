@@ -82,8 +82,8 @@ def test_units_that_cannot_be_started(machine: Machine, driver: Driver) -> None:
     """The cause is reported, and terminating a unit that never ran succeeds."""
     machine.run("systemctl", "mask", "--runtime", "hidden.service")
     for name, reason in {
-        "ghost": "systemd knows no unit ghost.service on this node",
-        "hidden": "hidden.service is masked on this node",
+        "ghost": "systemd knows no unit ghost.service",
+        "hidden": "hidden.service is masked",
         "broken": "one of its processes exited with an error. Its journal: ",
         "getty@": "getty@.service is a template",
     }.items():

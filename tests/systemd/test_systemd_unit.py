@@ -66,7 +66,7 @@ def test_stopping_a_unit_that_is_not_running_succeeds(typed: str, unit: Callable
 @pytest.mark.parametrize(
     ("typed", "code", "text"),
     [
-        ("ghost", "service-not-found", "systemd knows no unit ghost.service on this node"),
+        ("ghost", "service-not-found", "systemd knows no unit ghost.service"),
         ("masked", "service-masked", "systemctl unmask masked.service"),
         ("sleeper@", "no-instance", "such as sleeper@NAME"),
         ("fails", "service-failed", "fails.service is failed (failed): one of its processes exited with an error"),

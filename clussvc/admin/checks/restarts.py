@@ -7,13 +7,12 @@ from collections.abc import Iterable, Iterator
 from clussvc.admin.access import ClusterAccess
 from clussvc.groups.impact.values import Caution
 from clussvc.model.config import Config
-from clussvc.model.resources.failures import naming_node
-from clussvc.model.sentences.details import is_held
+from clussvc.model.facts.resources.readiness import InUse
 
 
 def without_own_claims(problems: Iterable[str]) -> list[str]:
     """Return the problems of a readiness check that a resource which runs on that node does not cause itself."""
-    return [problem for problem in problems if not is_held(problem)]
+    return [problem for problem in problems if not isinstance(problem, InUse)]
 
 
 def restart_cautions(access: ClusterAccess, before: Config, after: Config) -> Iterator[Caution]:
@@ -43,6 +42,6 @@ def restart_cautions(access: ClusterAccess, before: Config, after: Config) -> It
         if problems := without_own_claims(found.pop(owner, ())):
             is_confirmed = any(one in others for others in found.values() for one in problems)
             outlook = "would probably not" if is_confirmed else "may not"
-            reason = naming_node("; ".join(problems), owner).rstrip(".")
+            reason = "; ".join(problems).rstrip(".")
             text = f"{each.name} {outlook} start again on {owner}: {reason}."
             yield Caution(code="restart-not-ready", text=text, risky=is_confirmed)

@@ -6,78 +6,66 @@ values that were marked as secret only later.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import is_dataclass, replace
+from collections.abc import Mapping
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any, Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.fact import is_same_text
+from clussvc.model.facts.texts import Rewrite, with_texts
 from clussvc.model.index import changed_keys
 from clussvc.model.security.redaction import Redactor
 
-_OUTPUT: Final[Mapping[str, tuple[str, ...]]] = {
-    "resources": ("detail", "warnings", "reload_failure", "failures"),
-    "groups": ("failover", "move", "released_because"),
-    "nodes": ("unready", "second_copies", "down_because"),
-}
-"""For each section of the configuration, the fields that can contain program output."""
-_NESTED: Final = ("because", "reason", "detail", "error", "words")
+_SECTIONS: Final = ("resources", "groups", "nodes", "networks")
+"""The sections of the configuration whose objects have texts."""
 
 
 class TextRewriter:
-    """Rewrites some texts of successive configurations. Only the objects that have changed are examined again."""
+    """Rewrites the texts of successive configurations. Only the objects that have changed are examined again."""
 
-    def __init__(self, fields: Mapping[str, tuple[str, ...]]) -> None:
-        """``fields`` has the names of the fields for each section of the configuration."""
-        self._fields = fields
-        self._last: tuple[Config, Callable[[str], str], Mapping[str, Mapping[Any, Any]], Config] | None = None
+    def __init__(self) -> None:
+        self._last: tuple[Config, Rewrite, Mapping[str, Mapping[Any, Any]], Config] | None = None
         """The previous call: its arguments, the objects that it replaced, and its result."""
 
-    def rewritten(self, config: Config, rewrite: Callable[[str], str]) -> Config:
+    def rewritten(self, config: Config, rewrite: Rewrite) -> Config:
         """Return the configuration with the rewritten texts; the same object if none has changed."""
         previous = self._last
         if previous is not None and previous[1] != rewrite:
             previous = None
         if previous is not None and previous[0] is config:
             return previous[3]
-        clean = lru_cache(maxsize=None)(rewrite)
+        clean = _cached(rewrite)
         replaced = {}
-        for section, names in self._fields.items():
+        for section in _SECTIONS:
             objects, found = getattr(config, section), dict(previous[2][section]) if previous else {}
             for key in changed_keys(getattr(previous[0], section), objects) if previous else objects:
                 found.pop(key, None)
-                if key in objects and (shown := with_texts(objects[key], names, clean)) is not objects[key]:
+                if key in objects and (shown := with_texts(objects[key], clean)) is not objects[key]:
                     found[key] = shown
             replaced[section] = found
         sections: dict[str, Any] = {name: {**getattr(config, name), **new} for name, new in replaced.items() if new}
-        if (kills := tuple(with_texts(kill, ("message",), clean) for kill in config.kills)) != config.kills:
+        if (kills := with_texts(config.kills, clean)) != config.kills:
             sections["kills"] = kills
         result = replace(config, **sections) if sections else config
         self._last = config, rewrite, replaced, result
         return result
 
 
-_REWRITER: Final = TextRewriter(_OUTPUT)
+def _cached(rewrite: Rewrite) -> Rewrite:
+    """Rewrite each distinct text once, and keep the object of one that does not change."""
+    cached = lru_cache(maxsize=None, typed=True)(rewrite)
+    return lambda text, place: text if is_same_text(shown := cached(text, place), text) else shown
+
+
+_REWRITER: Final = TextRewriter()
 
 
 def without_printed_secrets(config: Config, redactor: Redactor) -> Config:
     """Return the configuration for display; the same object if there is nothing to redact."""
-    return _REWRITER.rewritten(config, redactor.redact)
+    return _REWRITER.rewritten(config, _redaction(redactor))
 
 
-def with_texts(item: Any, names: tuple[str, ...], clean: Callable[[str], str]) -> Any:
-    """Return an object with the texts in these fields rewritten; the same object if none has changed."""
-    changes: dict[str, Any] = {}
-    for name in names:
-        shown = value = getattr(item, name, None)
-        if value and isinstance(value, str):
-            shown = clean(value)
-        elif value and isinstance(value, Mapping):
-            shown = {key: clean(text) for key, text in value.items()}
-        elif value and isinstance(value, tuple):
-            shown = tuple(with_texts(each, _NESTED, clean) for each in value)
-        elif is_dataclass(value):
-            shown = with_texts(value, _NESTED, clean)
-        if shown != value:
-            changes[name] = shown
-    return replace(item, **changes) if changes else item
+@lru_cache(maxsize=1)
+def _redaction(redactor: Redactor) -> Rewrite:
+    return lambda text, _place: redactor.redact(text)

@@ -11,22 +11,27 @@ from typing import Any, Final
 from clussvc.admin.views.stored_output import TextRewriter, without_printed_secrets
 from clussvc.admin.visibility.limited import LimitedAccess
 from clussvc.model.config import Config
+from clussvc.model.facts.replicas.statuses import IsPrimary
+from clussvc.model.facts.texts import with_texts
 from clussvc.model.operations import FINISHED_KEPT, RUNNING_MAX, Operation
 from clussvc.model.outages.retention import Retained
 from clussvc.model.patching.runs import patch_runs
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
-from clussvc.model.security.quoted_output import WITHHELD, without_nested_output, without_output
+from clussvc.model.security.quoted_output import (
+    UNREADY_EVENT,
+    WITHHELD,
+    event_without_output,
+    without_nested_output,
+    without_output,
+    without_output_fields,
+)
 from clussvc.model.security.redaction import STRUCTURAL_FIELDS
-from clussvc.model.sentences.stored_output import UNREADY_EVENT, event_without_output, stored_text_without_output
 from clussvc.model.service_log.lines import parse_log_lines
 from clussvc.model.view import LiveView
 
-OUTPUT_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
-    "resources": ("detail", "warnings", "reload_failure", "failures", "standings"),
-    "groups": ("failover", "move", "released_because", "placed_because", "revisions"),
-    "nodes": ("unready", "second_copies"),
-}
-"""For each section of the configuration, the fields that can quote a program."""
+_OWN_WORDS: Final = ("Node.", "Network")
+_FROM_RESOURCES: Final = ("Node.unready", "Node.second_copies")
+"""The places of texts that quote no resource begin as in the first tuple, and are not in the second."""
 
 _TOPICS_WITHOUT_OUTPUT: Final = frozenset(
     {
@@ -64,18 +69,24 @@ class AccessWithoutOutput(LimitedAccess):
         """Query the nodes, and return their replies without quoted output."""
         replies = self.whole.inquire(question, nodes)
         if question["topic"] in _TOPICS_WITHOUT_OUTPUT:
-            return replies
+            return with_texts(replies, lambda text, _: without_output_fields(text))
         return {node: _reply_without_output(question["topic"], reply) for node, reply in replies.items()}
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.whole, name)
 
 
+def stored_text_without_output(text: str, place: str) -> str:
+    """Cut a text of the configuration. The status of a primary has marks, but only the cluster's words."""
+    is_own = place.startswith(_OWN_WORDS) and place not in _FROM_RESOURCES
+    return without_output_fields(text) if is_own or IsPrimary.occurs_in(text) else without_output(text)
+
+
 class _Configs:
     """Cuts the texts of successive configurations. Only what has changed is examined again."""
 
     def __init__(self) -> None:
-        self._texts = TextRewriter(OUTPUT_FIELDS)
+        self._texts = TextRewriter()
         self._last: tuple[Config, Config] | None = None
 
     def shown(self, config: Config) -> Config:
@@ -130,7 +141,8 @@ def view_without_output(view: LiveView, kept: Collection[str] = ()) -> LiveView:
             held[key] = replace(
                 state, detail=without_output(state.detail), warnings=without_nested_output(state.warnings)
             )
-    return replace(view, resources=resources, held=held)
+    others = with_texts(replace(view, resources={}, held={}), lambda text, _: without_output_fields(text))
+    return replace(others, resources=resources, held=held)
 
 
 def _reply_without_output(topic: str, reply: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -141,7 +153,8 @@ def _reply_without_output(topic: str, reply: Mapping[str, Any]) -> Mapping[str, 
     state = reply.get("state")
     if isinstance(state, Mapping) and "result" in state:  # The code of a package reads what its own job has returned.
         return reply
-    return dict(without_nested_output(reply))
+    # The facts of stored events travel as plain values, whose output could not be recognised.
+    return dict(without_nested_output({key: value for key, value in reply.items() if key != "entry_facts"}))
 
 
 def _log_line(text: str) -> str:

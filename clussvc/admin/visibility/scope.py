@@ -13,7 +13,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import INSTANCE_SIGN, Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.security.mask import MASK
-from clussvc.model.security.quoted_output import without_output
+from clussvc.model.security.quoted_output import without_output, without_output_fields
 from clussvc.model.security.redaction import Redactor
 from clussvc.state.constraints.dependencies import providers
 from clussvc.state.instances import with_replica_groups
@@ -99,6 +99,8 @@ class Scope:
         if not isinstance(value, str):
             return value
         if isinstance(value, Fact):
+            if self._foreign_mentions(value, given):
+                value = without_output_fields(value)
             return masked_fact(value, lambda plain: self._rewritten(plain, values, given), MASK)
         text = values.by_value(value)
         foreign = self._foreign_mentions(text, given)

@@ -22,7 +22,7 @@ from clussvc.model.objects.groups import INSTANCE_SIGN, Group
 from clussvc.model.records import EVERYTHING, HistoryEntry, Record, Selection, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.resources.figures import METRICS_TOPIC
-from clussvc.model.sentences.stored_output import event_without_output
+from clussvc.model.security.quoted_output import event_without_output
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.view import LiveView
 from clussvc.state.updates import Batch, Update

@@ -10,18 +10,18 @@ from typing import Final
 
 from clussvc.admin.checks.deploy_tokens import cancel_refusal, locked_groups
 from clussvc.admin.roles import Caller
-from clussvc.admin.views.stored_output import with_texts
-from clussvc.admin.visibility.output import OUTPUT_FIELDS
+from clussvc.admin.visibility.output import stored_text_without_output
 from clussvc.admin.visibility.scope import Scope
 from clussvc.groups.reporting.waits import PartialConfig, Wait, planned_waits
 from clussvc.model.config import Config
+from clussvc.model.facts.texts import with_texts
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
 from clussvc.model.operations import WHOLE_CLUSTER, Operation, find_operation
 from clussvc.model.outages.maintenance_mode import maintenance_target
 from clussvc.model.security.deploy_role import DEPLOY_ROLE
-from clussvc.model.sentences.stored_output import stored_text_without_output
+from clussvc.model.security.quoted_output import without_output
 
 WITHHELD: Final = "A deploy token sees these details only for its own groups."
 _FOREIGN_OPERATION: Final = "operation that involves other groups"
@@ -34,7 +34,7 @@ def config_for_token(scope: Scope, caller: Caller) -> Config:
     groups = {key: _group(scope, caller, group) for key, group in config.groups.items() if key in scope.visible}
     resources = {key: resource for key, resource in config.resources.items() if resource.group in scope.visible}
     for key in resources.keys() - scope.own_resources:
-        resources[key] = with_texts(resources[key], OUTPUT_FIELDS["resources"], stored_text_without_output)
+        resources[key] = with_texts(resources[key], stored_text_without_output)
     holds = [key for key in config.holds if _is_visible_hold(scope, key)]
     values = {field.name: getattr(config, field.name) for field in fields(Config)}
     return replace(
@@ -73,7 +73,8 @@ def _node(scope: Scope, node: Node) -> Node:
     visible = {key for key in reported if resources[key].group in scope.visible}
 
     def shown(key: str, text: str) -> str:
-        return str(scope.concealed(text if key in scope.own_resources else stored_text_without_output(text)))
+        concealed: str = scope.concealed(text if key in scope.own_resources else without_output(text))
+        return concealed
 
     return replace(
         node,
@@ -87,10 +88,10 @@ def _node(scope: Scope, node: Node) -> Node:
 
 def _group(scope: Scope, caller: Caller, group: Group) -> Group:
     if group.id not in scope.own:
-        group = with_texts(group, OUTPUT_FIELDS["groups"], stored_text_without_output)
+        group = with_texts(group, stored_text_without_output)
     if any(revision.error for revision in group.revisions):
         group = _with_own_errors(scope, caller, group)
-    concealed: Group = with_texts(group, OUTPUT_FIELDS["groups"], scope.concealed)
+    concealed: Group = with_texts(group, lambda text, _: scope.concealed(text))
     return concealed
 
 

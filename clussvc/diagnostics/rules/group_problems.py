@@ -25,6 +25,9 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.resources import check_policy
 from clussvc.groups.switchover import stalled_comparison
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.details import CrashLoop, Waiting
+from clussvc.model.facts.resources.failures import FailedOperation, cause_of, failure_in
+from clussvc.model.facts.resources.readiness import SubnetMissing, all_of
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
@@ -35,14 +38,7 @@ from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.data.data_risks import DATA_LOST, RISK_CODES
 from clussvc.model.resources.data.data_warnings import CANNOT_COMMIT, DATA_CODES
-from clussvc.model.resources.failures import (
-    IGNORED_FAILURE,
-    NodeFailure,
-    failed_operation,
-    naming_node,
-    root_cause,
-)
-from clussvc.model.sentences.details import is_crash_loop, is_subnet_missing, reports_waiting
+from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
@@ -113,7 +109,7 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
             health=Health.FAILED,
             operation="monitor",
             summary=f"{name} has failed on {config.node_name(group.owned)} in maintenance mode",
-            cause=root_cause(resource.warnings[IGNORED_FAILURE]),
+            cause=cause_of(resource.warnings[IGNORED_FAILURE]),
             count=1,
             next_step=start_advice(
                 "It is not restarted until maintenance mode ends. To restart it now:", config, group
@@ -124,17 +120,18 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
     failing = any(not each.recovered for each in records)
     suspect = snapshot.history.suspected_change(resource) if failing else None
     for record in reversed(records):
-        operation, node = failed_operation(record.detail), config.node_name(record.node)
+        failure, node = failure_in(record.detail), config.node_name(record.node)
+        operation = failure.operation
         if not failing:
             step = _step_after_recovery(config, group, resource, record)
-        elif operation == "stop":
+        elif operation is FailedOperation.STOP:
             step = f"Stop it by hand on {node}, or reboot {node}. The group cannot move until then."
         elif check_policy.is_check(config, resource) and not group.halted:
             step = f"Fix the cause on {node}. The check then recovers by itself."
         else:
             step = _step_while_failing(config, group, resource, record.node)
-        cause = naming_node(root_cause(record.detail), node)
-        if suspect is not None and record is records[-1] and operation != "stop":
+        cause = failure.cause
+        if suspect is not None and record is records[-1] and operation is not FailedOperation.STOP:
             cause += f". It has not started successfully since {suspect.clause}"
             if suspect.event:
                 step = advice(f"Fix the cause on {node}, or undo that change:", "config undo", event=suspect.event)
@@ -142,7 +139,7 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
             code="resource-failed" if failing else "resource-recovered",
             health=Health.FAILED if failing else Health.DEGRADED,
             node=node,
-            operation=operation,
+            operation=operation.value,
             summary=f"{name} {_VERBS[operation]}{f' {record.count} times' if record.count > 1 else ''} on {node}",
             cause=cause,
             since_ms=record.first_ms,
@@ -154,7 +151,7 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
 def _step_while_failing(config: Config, group: Group, resource: Resource, failed_on: NodeId) -> str:
     node = config.node_name(failed_on)
     name = config.resources[resource.instance_of].name if resource.instance_of is not None else resource.name
-    is_restarting = resource.state is ResourceState.ONLINE_PENDING or is_crash_loop(resource.detail)
+    is_restarting = resource.state is ResourceState.ONLINE_PENDING or isinstance(resource.detail, CrashLoop)
     if is_restarting and not group.halted:
         return advice("It is being restarted. To find the cause:", "resource logs", {"node": node}, resource=name)
     intro = f"Fix the cause on {node}, then run:"
@@ -194,7 +191,7 @@ def _current_failures(snapshot: Snapshot, group: Group, resource: Resource) -> l
 
 
 def _is_waiting(resource: Resource) -> bool:
-    return reports_waiting(resource.detail)
+    return isinstance(resource.detail, Waiting)
 
 
 def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:
@@ -541,7 +538,7 @@ def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequ
     removal = command("resource", "remove-owner", name, node.name)
     intro = f"Fix that on {node.name}, or remove it from the possible owners: {removal}. Then check with:"
     step = advice(intro, "validate", group=listed_name(config, config.groups[resource.group]))
-    if any(map(is_subnet_missing, reasons)):
+    if any(map(SubnetMissing.occurs_in, reasons)):
         step = snapshot.probes.subnet_remedies.get(name, step)
     return of_resource(config, resource)(
         node=node.name,
@@ -550,6 +547,6 @@ def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequ
         level=Level.FAIL,
         area="groups",
         summary=f"{resource.name} cannot run on {node.name}",
-        cause=naming_node("; ".join(reasons), node.name).rstrip("."),
+        cause=all_of(reasons).rstrip("."),
         next_step=step,
     )

@@ -28,6 +28,7 @@ from clussvc.model.facts.replicas.statuses import (
     SettingsLowered,
     SettingsPending,
 )
+from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue
@@ -36,7 +37,6 @@ from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.durability import Durability
-from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.server_tls import ReplicationTls
@@ -376,7 +376,7 @@ def _failure(resource: Resource) -> str:
     details = [each.detail for each in resource.failures if not each.recovered]
     if resource.state is ResourceState.FAILED and not details:
         details = [resource.detail]
-    return root_cause(details[-1]) if details else ""
+    return cause_of(details[-1]) if details else ""
 
 
 def _cause(situation: Snapshot, service: Replication, replica: Replica, subject: str = "") -> str:

@@ -10,7 +10,6 @@ from clussvc.groups.owner.suspension import disk_obstacle
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Problem, Subject
-from clussvc.model.resources.failures import naming_node
 from clussvc.model.suggestions import command
 
 TOPIC: Final = "suspension"
@@ -32,7 +31,7 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
             yield subject.warning("no-suspension", text, remedy, cause=problem)
     reasons: dict[GroupId, list[str]] = {each.group: [] for each in resources}
     for resource in resources:
-        found = (naming_node(one.get("obstacles", {}).get(resource.id) or "", node) for node, one in answers.items())
+        found = (answer.get("obstacles", {}).get(resource.id) for answer in answers.values())
         if obstacle := next(filter(None, found), ""):
             reasons[resource.group].append(f"{resource.name}: {obstacle.rstrip('.')}")
     for group, because in ((groups[each], because) for each, because in reasons.items()):

@@ -8,10 +8,10 @@ from typing import Final
 
 from clussvc.groups.owner.suspension import Suspension, suspension_limit_ms
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.suspension import is_lasting_obstacle
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated
 from clussvc.model.objects.groups import Group
-from clussvc.model.sentences.suspension_failures import is_lasting_obstacle
 from clussvc.quorum.recovery.starts import started_resources
 from clussvc.state.defaults import groups_with_former_delay
 

@@ -12,12 +12,16 @@ The queue is bounded: waiting failures of one resource are merged into one entry
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from itertools import islice
 
+from clussvc.model.facts.resources.sizes import stored_bytes
 from clussvc.model.ids import RequestId, ResourceId
 from clussvc.state.updates import ResourceFailure
 
 FAILURES_PER_REPORT_MAX = 100
 """Maximum number of failures in one log entry. The rest follow in the next entry."""
+FAILURE_BYTES_MAX = 192 << 10
+"""The same for the size of their texts and facts."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +54,13 @@ class FailureQueue:
     def batch(self, now_ms: int) -> tuple[ResourceFailure, ...]:
         """Return the failures to report now, oldest first. The batch stays the same until it is settled."""
         if not self._in_flight:
-            chosen = list(self._waiting)[:FAILURES_PER_REPORT_MAX]
+            chosen: list[ResourceId] = []
+            total_bytes = 0
+            for resource, waiting in islice(self._waiting.items(), FAILURES_PER_REPORT_MAX):
+                total_bytes += stored_bytes(waiting.failure.detail) + stored_bytes(waiting.failure.because)
+                if chosen and total_bytes > FAILURE_BYTES_MAX:
+                    break
+                chosen.append(resource)
             self._in_flight = tuple(self._waiting.pop(resource) for resource in chosen)
         return tuple(waiting.seen_at(now_ms) for waiting in self._in_flight)
 

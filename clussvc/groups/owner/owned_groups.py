@@ -380,6 +380,10 @@ class OwnedGroups:
         state = ResourceState.FAILED if error else ResourceState.OFFLINE
         self.handle_report(ResourceReported(resource=resource, epoch=epoch, state=state, detail=error), now_ms)
 
+    def report_recorded(self, report: ReportStates) -> None:
+        """Note that the log has accepted a report of states."""
+        self._reports.recorded(report)
+
     def mark_all_dirty(self) -> None:
         """Make the next step examine every group, because a monitor has become ready."""
         self._schedule.mark_dirty(*self._table.sequencers)

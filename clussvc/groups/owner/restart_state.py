@@ -45,6 +45,7 @@ _RESOURCE_TIMES: Final = (
     "online_since_ms",
     "changed_running_ms",
     "escalated_ms",
+    "start_began_ms",
 )
 
 

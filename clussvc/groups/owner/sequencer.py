@@ -27,13 +27,15 @@ from clussvc.groups.owner.unproven import Capabilities
 from clussvc.groups.resources import check_policy
 from clussvc.groups.resources.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
 from clussvc.groups.resources.state_machine import LocalResource
+from clussvc.model.facts.resources.causes import CheckTimedOut, CheckUnanswered, ForcedFailure, MonitorFailed
+from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.facts.resources.readiness import SubnetMissing
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.programs.task_runs import TaskRecord, is_task
-from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
-from clussvc.model.sentences.details import is_subnet_missing
+from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
 from clussvc.state.resources.alternatives import dispensable, not_allowed_on
@@ -144,7 +146,7 @@ class Sequencer:
         ends_start = local.state is ResourceState.ONLINE_PENDING and not report.state.pending
         if self._choosing and ends_start and report.epoch == local.epoch:
             failed = report.state is ResourceState.FAILED
-            local.lacks_subnet = failed and is_subnet_missing(report.detail)
+            local.lacks_subnet = failed and SubnetMissing.occurs_in(report.detail)
             if failed and resource.id in self._idle():
                 local.abandon_start(terminated=report.terminated)
                 return
@@ -156,9 +158,9 @@ class Sequencer:
             return
         if not is_check:
             local.note_exit(resource, exited=report.exited)
-        elif is_timeout(report.detail):
+        elif CheckTimedOut.occurs_in(report.detail):
             providers = filter(None, map(self._last_definitions.get, resource.depends_on))
-            self._restart_hung(resource, list(filter(is_program, providers)), root_cause(report.detail), now_ms)
+            self._restart_hung(resource, list(filter(is_program, providers)), cause_of(report.detail), now_ms)
 
     def fail(self, resource: Resource, detail: str, now_ms: int, *, alone: bool = False) -> None:
         """Record the failure of a resource that has yet to be terminated."""
@@ -176,7 +178,7 @@ class Sequencer:
                 continue
             if program.restart_action == DO_NOT_RESTART or program.maintenance:
                 continue
-            detail = f"it does not answer the check {check.name}: {failure}"
+            detail = CheckUnanswered(check=check.name, error=failure)
             self.fail(program, detail, now_ms)
             self.locals[check.id].await_restarted_program(may_fail_over=program.restart_action != RESTART_AND_FAIL_OVER)
 
@@ -210,7 +212,7 @@ class Sequencer:
             return
         if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
             alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
-            self.fail(resource, reason, now_ms, alone=alone)
+            self.fail(resource, MonitorFailed(error=reason), now_ms, alone=alone)
         local.begin_terminate(local.epoch)
 
     def step(
@@ -303,7 +305,7 @@ class Sequencer:
             if local.fail_ticket != resource.fail_ticket:
                 local.fail_ticket = resource.fail_ticket
                 if local.state is ResourceState.ONLINE:
-                    self.fail(resource, "an administrator forced it to fail", now_ms)
+                    self.fail(resource, ForcedFailure(), now_ms)
             if (local.stays_failed or local.start_at_ms is not None) and not resource.persistent_state:
                 # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
                 local.reset_failures()

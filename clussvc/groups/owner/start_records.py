@@ -9,10 +9,11 @@ from clussvc.groups.owner.suspension import disk_obstacle
 from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Config
 from clussvc.model.facts.replicas.statuses import IsPrimary, replay_backlog_ms
+from clussvc.model.facts.resources.details import Started
 from clussvc.model.ids import ResourceId
 from clussvc.model.objects.groups import AUTOMATIC_DELAY, Group
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.starts import NOT_SUSPENDABLE, READINESS_UNKNOWN, StartRecord
+from clussvc.model.resources.starts import StartRecord
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.quorum.recovery.starts import longest_path_ms, started_resources
@@ -65,10 +66,11 @@ def record_start(config: Config, resource: Resource, local: LocalResource, find_
     """Return the record of a resource that has just come online."""
     instances = (find_local(replica.id) for replica in replicas_of(config, resource))
     replicas = [replica for replica in instances if replica is not None and replica.state is ResourceState.ONLINE]
-    is_refused = any(NOT_SUSPENDABLE in running.detail.split() for running in (local, *replicas))
+    details = (running.detail for running in (local, *replicas))
+    is_refused = any(isinstance(detail, Started) and not detail.is_suspendable for detail in details)
     record = replace(
         resource.start or StartRecord(),
-        proves_readiness=READINESS_UNKNOWN not in local.detail.split(),
+        proves_readiness=not isinstance(local.detail, Started) or local.detail.proves_readiness,
         is_suspendable=not is_refused and not disk_obstacle(config, config.groups[resource.group]),
     )
     if local.start_began_ms is None:

@@ -11,7 +11,10 @@ from clussvc.groups.owner.start_records import unreported_start
 from clussvc.groups.resources.restart_policy import RestartBackoff, count_recent
 from clussvc.groups.resources.state_machine import LocalResource
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.sizes import stored_bytes
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.levels import FACTS_LEVEL
+from clussvc.model.objects.resources import Resource
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
 from clussvc.state.updates import (
@@ -21,9 +24,9 @@ from clussvc.state.updates import (
 )
 
 LINES_PER_REPORT_MAX = 250
-"""Maximum number of state changes and failures in one log entry. The rest follow in the next entry. Even with the
-longest details the entry stays below its size limit.
-"""
+"""Maximum number of state changes and failures in one log entry. The rest follow in the next entry."""
+DETAIL_BYTES_MAX = 192 << 10
+"""The same for the size of the states' details. With the failures, the entry stays below its size limit."""
 
 
 class StateReports:
@@ -38,6 +41,8 @@ class StateReports:
         """The local state of resources that have failed at some time. An entry may belong to an earlier epoch."""
         self.streaks: dict[ResourceId, RestartBackoff] = {}
         """The consecutive failures of each resource on this node, across epochs. The sequencers read them."""
+        self._recorded: dict[ResourceId, str] = {}
+        """The details of the latest recorded reports. Level 4 stores them in other words."""
 
     def inherit(self, former: StateReports, kept: Container[ResourceId]) -> None:
         """Take over the failures of the resources that keep running from the previous incarnation."""
@@ -53,6 +58,16 @@ class StateReports:
         """Drop the consecutive failures of resources that no longer exist."""
         for deleted in [key for key in self.streaks if key not in config.resources]:
             del self.streaks[deleted]
+        for deleted in [key for key in self._recorded if key not in config.resources]:
+            del self._recorded[deleted]
+
+    def recorded(self, report: ReportStates) -> None:
+        """Note that the log has accepted the report."""
+        for line in report.lines:
+            self._recorded.pop(line.resource, None)
+            # A report with failures may repeat a request, whose first version is then the one that was recorded.
+            if line.detail and not report.failures:
+                self._recorded[line.resource] = line.detail
 
     def note_step(self, group: GroupId) -> None:
         """Record that the states of the group's resources may have changed."""
@@ -113,6 +128,7 @@ class StateReports:
 
     def _changed_states(self, config: Config, changed: Set[GroupId], limit: int) -> list[ResourceStatus]:
         lines: list[ResourceStatus] = []
+        total_bytes = 0
         for sequencer in self._table.sequencers.values():
             if sequencer.released or sequencer.group not in changed:
                 continue
@@ -122,13 +138,23 @@ class StateReports:
                 if known is None or known.group != sequencer.group:
                     continue
                 state, detail = local.reported_state
-                if (known.state, known.detail) != (state, detail) or unreported_start(known, local):
+                if (
+                    known.state is not state
+                    or not self._has_detail(config, known, detail)
+                    or unreported_start(known, local)
+                ):
                     lines.append(ResourceStatus(resource=resource_id, state=state, detail=detail))
-                    if len(lines) >= limit:
+                    total_bytes += stored_bytes(detail)
+                    if len(lines) >= limit or total_bytes >= DETAIL_BYTES_MAX:
                         return lines
             if len(lines) == count_before:
                 self._unreported.discard(sequencer.group)
         return lines
+
+    def _has_detail(self, config: Config, known: Resource, detail: str) -> bool:
+        if known.detail == detail:
+            return True
+        return config.level < FACTS_LEVEL and bool(known.detail) and self._recorded.get(known.id) == detail
 
     def views(self, now_ms: int) -> dict[ResourceId, LocalResourceView]:
         """Return the restart counts and last failures of the local resources, for status commands."""

@@ -17,6 +17,7 @@ from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX
 from clussvc.groups.owner.suspension import HeldResource, Suspension
 from clussvc.groups.resources.state_machine import DETAIL_LENGTH_MAX, TERMINATE_RETRY_MS, LocalResource
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.suspension import FailedWhileSuspended, NotSuspended
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
     EverythingTerminated,
@@ -159,7 +160,7 @@ class SuspendedGroups:
             if lost:
                 culprit = next((resource for resource in lost if resource in answer.not_suspended), lost[0])
                 reason = answer.not_suspended.get(culprit, "its monitor has terminated it")
-                self._end(each, f"resource {each.held[culprit].definition.name} could not be suspended: {reason}")
+                self._end(each, NotSuspended(resource=each.held[culprit].definition.name, obstacle=reason))
             elif mine:
                 if monitor not in each.confirmed_by and answer.suspended_at_ms > self._held_ms[0]:
                     # The monitor acts by itself when the lease expires, which may be long before the service notices.
@@ -200,7 +201,7 @@ class SuspendedGroups:
                 self.resource_gone(report.resource)
         elif state is ResourceState.FAILED:
             detail = report.detail if isinstance(report, ResourceReported) else report.why
-            self._end(suspension, f"resource {held.definition.name} failed: {detail.rstrip('.')}")
+            self._end(suspension, FailedWhileSuspended(resource=held.definition.name, failure=detail))
             if held.terminating:
                 held.terminating, held.retry_ms = False, now_ms + TERMINATE_RETRY_MS
 

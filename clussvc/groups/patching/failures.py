@@ -9,9 +9,9 @@ from clussvc.groups.planning.failover_policy import better_owners, failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.resources.check_policy import is_check
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.nodes import Node
-from clussvc.model.resources.failures import CRASH_LOOP, root_cause
 from clussvc.state.constraints.dependencies import is_wanted
 
 
@@ -44,7 +44,7 @@ def failures_since(config: Config, since_ms: int) -> Iterator[GroupFailure]:
                     group=config.groups[resource.group].name,
                     node=config.node_name(failure.node),
                     at_ms=failure.last_ms,
-                    cause=f"{resource.name}: {root_cause(failure.detail.removeprefix(CRASH_LOOP))}",
+                    cause=f"{resource.name}: {cause_of(failure.detail)}",
                     is_check=is_independent,
                 )
 

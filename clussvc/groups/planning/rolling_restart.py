@@ -10,14 +10,15 @@ from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.resources.check_policy import is_check
 from clussvc.model.config import Config
 from clussvc.model.facts.replicas.statuses import NotCaughtUp, NotStreaming
+from clussvc.model.facts.resources.details import Waiting
+from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.ids import GroupId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.operations import find_operation
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost
-from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
-from clussvc.model.sentences.details import reports_waiting
+from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import (
     has_balancer,
@@ -203,7 +204,7 @@ def _is_unproven(config: Config, instance: Group) -> bool:
 def _awaited(resources: Iterable[Resource]) -> Iterator[str]:
     """Yield what the starting resources are waiting for, such as a readiness check with its last answer."""
     for resource in resources:
-        if resource.state is ResourceState.ONLINE_PENDING and reports_waiting(resource.detail):
+        if resource.state is ResourceState.ONLINE_PENDING and isinstance(resource.detail, Waiting):
             yield f"{resource.name} is {resource.detail}"
 
 
@@ -260,10 +261,10 @@ def _fault(instance: Group, resources: Iterable[Resource]) -> str:
         # A restart clears the failures, but the state remains until the owner has acted.
         failure = next((each for each in resource.failures if each.node == instance.owned), None)
         if resource.state is ResourceState.FAILED and failure is not None:
-            return f"{resource.name}: {root_cause(failure.detail)}"
+            return f"{resource.name}: {cause_of(failure.detail)}"
         for key in (IGNORED_FAILURE, NOT_READY):
             if key in resource.warnings and resource.state is ResourceState.ONLINE and not resource.restarting:
-                return f"{resource.name}: {root_cause(resource.warnings[key])}"
+                return f"{resource.name}: {cause_of(resource.warnings[key])}"
     return ""
 
 
@@ -295,7 +296,7 @@ def _joint_restart(config: Config, host: Resource) -> JointRestart:
 
 def _last_failure(instance: Group, resources: Iterable[Resource]) -> tuple[int, str]:
     failures = [
-        (failure.last_ms, f"{resource.name}: {root_cause(failure.detail)}")
+        (failure.last_ms, f"{resource.name}: {cause_of(failure.detail)}")
         for resource in resources
         for failure in resource.failures
         if failure.node == instance.owned

@@ -17,8 +17,9 @@ from clussvc.groups.resources.restart_policy import (
     count_recent,
 )
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.facts.resources.restarts import CheckFailsOver, CheckRepeated
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.failures import FAILS_ALONE, REPLACED, root_cause
 from clussvc.model.resources.traits import Capability
 from clussvc.state.resources.known_types import type_of
 
@@ -59,16 +60,14 @@ def is_flapping(failures_ms: Sequence[int], now_ms: int) -> bool:
 
 def is_same_cause(one: str, other: str) -> bool:
     """Compare two failures without their digits, since the output of a command often has times or process ids."""
-    first, second = ([char for char in root_cause(each) if not char.isdigit()] for each in (one, other))
+    first, second = ([char for char in cause_of(each) if not char.isdigit()] for each in (one, other))
     return first == second
 
 
 def decide(resource: Resource, *, alone: bool, spare: bool = False) -> RestartDecision:
     """Decide whether a failed check moves its group. An instance describes its own node, so it never does."""
     if resource.instance_of is not None or resource.restart_action != RESTART_AND_FAIL_OVER:
-        return RestartDecision(verdict=RestartVerdict.RESTART, because="the check is repeated until it passes")
+        return RestartDecision(verdict=RestartVerdict.RESTART, because=CheckRepeated())
     if alone:
-        return RestartDecision(verdict=RestartVerdict.RESTART, because=FAILS_ALONE)
-    return RestartDecision(
-        verdict=RestartVerdict.FAIL_OVER, because=REPLACED if spare else "its group should fail over"
-    )
+        return RestartDecision(verdict=RestartVerdict.RESTART, because=CheckRepeated(is_unproven=True))
+    return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=CheckFailsOver(is_replaced=spare))

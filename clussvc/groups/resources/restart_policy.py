@@ -22,8 +22,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
-from clussvc.model.resources.failures import FAILS_ALONE, REPLACED
-from clussvc.model.service_log.lines import format_duration
+from clussvc.model.facts.resources import restarts
 
 DO_NOT_RESTART = 0
 RESTART_AND_FAIL_OVER = 2
@@ -112,20 +111,17 @@ def decide(
     for as long as that one works.
     """
     if action == DO_NOT_RESTART:
-        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because="its RestartAction is 0, do not restart")
-    recent = count_recent(restarts_ms, period_ms=period_ms, now_ms=now_ms)
-    window = f"{recent} of {threshold} restarts used in the last {format_duration(period_ms)}"
-    if recent < threshold:
-        return RestartDecision(verdict=RestartVerdict.RESTART, because=f"{window}, so it is restarted in place")
-    if action == RESTART_AND_FAIL_OVER and alone:
-        because = f"{window}; {FAILS_ALONE}"
-        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=because)
-    if action == RESTART_AND_FAIL_OVER:
-        because = f"{window}; {REPLACED}" if spare else f"{window}, so its group should fail over"
-        return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=because)
-    return RestartDecision(
-        verdict=RestartVerdict.STAY_FAILED, because=f"{window}, and its RestartAction is 1, so the group stays"
-    )
+        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=restarts.RestartDisabled())
+    used = count_recent(restarts_ms, period_ms=period_ms, now_ms=now_ms)
+    window = {"used": used, "threshold": threshold, "period_ms": period_ms}
+    if used < threshold:
+        return RestartDecision(verdict=RestartVerdict.RESTART, because=restarts.RestartInPlace(**window))
+    if action != RESTART_AND_FAIL_OVER:
+        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=restarts.GroupStays(**window))
+    if alone:
+        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=restarts.FailsAlone(**window))
+    because = restarts.Replaced(**window) if spare else restarts.FailoverRequested(**window)
+    return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=because)
 
 
 def count_recent(times_ms: Sequence[int], *, period_ms: int, now_ms: int) -> int:

@@ -28,14 +28,16 @@ from dataclasses import dataclass, field, replace
 
 from clussvc.groups.resources import check_policy, restart_policy
 from clussvc.groups.resources.restart_policy import RestartBackoff, RestartVerdict
-from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
+from clussvc.model.facts.fact import Text
+from clussvc.model.facts.resources.causes import Flapping
+from clussvc.model.facts.resources.details import CrashLoop, Drained, IdleAlternative, RestartDue, StaysFailed, Waiting
+from clussvc.model.facts.resources.failures import cause_of
+from clussvc.model.facts.resources.restarts import CheckDoesNotPass, RestartInPlace, RestartsExhausted, StopRetried
+from clussvc.model.facts.resources.sizes import fitted
+from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.failures import CRASH_LOOP, RESTART_DUE, root_cause
 from clussvc.model.resources.starts import StartRecord
-from clussvc.model.sentences.details import is_crash_loop, reports_waiting, without_crash_loop
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.model.user_input.phrases import shortened
-from clussvc.state.resources.alternatives import IDLE_DETAIL
 
 TERMINATE_RETRY_MS = 5_000
 """Delay before a failed termination (a stop failure) is retried. Until it succeeds, the group stays on this node and no
@@ -61,8 +63,8 @@ DETAIL_LENGTH_MAX = 300
 class LocalFailure:
     """One failure: its description, the restart policy's decision, and the time on this node's clock."""
 
-    detail: str
-    because: str
+    detail: Text
+    because: Text
     at_ms: int
 
 
@@ -79,7 +81,7 @@ class LocalResource:
     monitor: str = ""
     """The name of the monitor in which it was last started."""
     state: ResourceState = ResourceState.OFFLINE
-    detail: str = ""
+    detail: Text = ""
     dirty: bool = False
     """FAILED and not yet terminated."""
     terminating: bool = False
@@ -87,9 +89,9 @@ class LocalResource:
     """When to retry after a failed termination."""
     stays_failed: bool = False
     """The restart policy has given up. Only a command, the retry period or a move to another node clears this."""
-    wants_failover: str = ""
+    wants_failover: Text = ""
     """Why the group should fail over; empty if it should not, or once the coordinator knows."""
-    escalated: str = ""
+    escalated: Text = ""
     """The same reason, kept for as long as the resource stays failed."""
     retry_at_ms: int | None = None
     """When a resource that stays failed is retried."""
@@ -100,7 +102,7 @@ class LocalResource:
     online_since_ms: int = 0
     streak: RestartBackoff = field(default_factory=RestartBackoff)
     """Restart backoff state. It is shared by all epochs of the resource on this node."""
-    last_failure: str = ""
+    last_failure: Text = ""
     untold: list[LocalFailure] = field(default_factory=list)
     """Failures that the group's owner logic has not reported yet; it collects them after every input."""
     restarts_ms: list[int] = field(default_factory=list)
@@ -125,20 +127,17 @@ class LocalResource:
     """Its last start failed because this node is not in its subnet."""
     idle: bool = False
     """It is an alternative that this node does not use (:mod:`clussvc.state.resources.alternatives`)."""
-
-    def __post_init__(self) -> None:
-        # Every field is part of the frozen restart protocol 1. These are none, so an in-place restart forgets them.
-        self.probation_ms = 0
-        """In a crash loop: how long the next run must last before it is reported as online. Otherwise 0."""
-        self.start_began_ms: int | None = None
-        """When the start began that is being measured."""
-        self.start_record: StartRecord | None = None
-        """The result of its latest start."""
+    probation_ms: int = 0
+    """In a crash loop: how long the next run must last before it is reported as online. Otherwise 0."""
+    start_began_ms: int | None = None
+    """When the start began that is being measured."""
+    start_record: StartRecord | None = None
+    """The result of its latest start."""
 
     @property
     def has_drained(self) -> bool:
         """Whether it is going offline, and no longer needs the other resources of its group."""
-        return self.state is ResourceState.OFFLINE_PENDING and self.detail == DRAINED_DETAIL
+        return self.state is ResourceState.OFFLINE_PENDING and isinstance(self.detail, Drained)
 
     @property
     def stopped(self) -> bool:
@@ -154,14 +153,14 @@ class LocalResource:
     def reported_state(self) -> tuple[ResourceState, str]:
         """The state and detail reported to the cluster. A resource that waits for its restart is ONLINE_PENDING."""
         if self.idle and (self.stopped or (self.lacks_subnet and not self.detail)):
-            return ResourceState.OFFLINE, IDLE_DETAIL
+            return ResourceState.OFFLINE, IdleAlternative()
         if self.check_failure and (self.start_at_ms is not None or self.state is ResourceState.ONLINE_PENDING):
             return ResourceState.FAILED, self.check_failure.detail
         if self.state is ResourceState.OFFLINE and self.start_at_ms is not None:
-            return ResourceState.ONLINE_PENDING, f"{RESTART_DUE}{self.last_failure}"
+            return ResourceState.ONLINE_PENDING, RestartDue(failure=self.last_failure)
         if self.probation_ms and self.can_stop_cleanly:
-            return ResourceState.ONLINE_PENDING, f"{CRASH_LOOP}{self.last_failure}"
-        is_waiting = self.state is ResourceState.ONLINE_PENDING and reports_waiting(self.detail)
+            return ResourceState.ONLINE_PENDING, CrashLoop(failure=self.last_failure)
+        is_waiting = self.state is ResourceState.ONLINE_PENDING and isinstance(self.detail, Waiting)
         return self.state, self.detail if self.state is ResourceState.FAILED or is_waiting else ""
 
     def probation_end_ms(self, now_ms: int) -> int | None:
@@ -182,15 +181,15 @@ class LocalResource:
         )
         self.probation_ms = min(2 * served_ms + PROBATION_MS_MIN, restart_policy.STABLE_AFTER_MS) if is_loop else 0
         if is_loop and self.untold:
-            self.untold[-1] = replace(self.untold[-1], detail=CRASH_LOOP + self.untold[-1].detail)
+            self.untold[-1] = replace(self.untold[-1], detail=CrashLoop(failure=self.untold[-1].detail))
 
     def inherit_crash_loop(self, resource: Resource) -> None:
         """Continue a crash loop from the previous owner, whose runs took about as long as its failures lie apart."""
         last = resource.failures[-1] if resource.failures else None
-        if last is not None and not last.recovered and is_crash_loop(last.detail):
+        if last is not None and not last.recovered and isinstance(last.detail, CrashLoop):
             run_ms = (last.last_ms - last.first_ms) // max(last.count - 1, 1)
             self.probation_ms = min(2 * run_ms + PROBATION_MS_MIN, restart_policy.STABLE_AFTER_MS)
-            self.last_failure = without_crash_loop(last.detail)
+            self.last_failure = last.detail.failure
 
     def begin_online(self, epoch: int) -> None:
         """Record that the monitor is told to bring the resource online."""
@@ -237,8 +236,8 @@ class LocalResource:
                 self.online_since_ms = now_ms
                 self._end_check_failure()
             case ResourceState.ONLINE_PENDING if self.state is ResourceState.ONLINE_PENDING:
-                self.detail = shortened(report.detail, DETAIL_LENGTH_MAX)
-            case ResourceState.OFFLINE_PENDING if self.state is report.state and report.detail == DRAINED_DETAIL:
+                self.detail = fitted(report.detail, DETAIL_LENGTH_MAX)
+            case ResourceState.OFFLINE_PENDING if self.state is report.state and isinstance(report.detail, Drained):
                 self.detail = report.detail
             case ResourceState.OFFLINE:
                 self._stopped()
@@ -286,7 +285,7 @@ class LocalResource:
         is_check: bool = False,
     ) -> None:
         """Record a failure and apply the restart policy, or that of checks."""
-        detail = shortened(detail, DETAIL_LENGTH_MAX)
+        detail = fitted(detail, DETAIL_LENGTH_MAX)
         was_online = self.state is ResourceState.ONLINE
         self.start_reason = StateChangeReason.RESTART
         self.streak.fail(now_ms, online_ms=now_ms - self.online_since_ms if was_online else None)
@@ -316,28 +315,28 @@ class LocalResource:
             pause_ms = self.streak.delay_ms
             if pause_ms:
                 self.start_at_ms = now_ms + pause_ms
-            if pause_ms >= REPORTED_DELAY_MS_MIN:
-                because = f"{because} after a pause of {round(pause_ms / 1000, 1):g} s"
+            if pause_ms >= REPORTED_DELAY_MS_MIN and isinstance(because, RestartInPlace):
+                because = because.with_fields(pause_ms=pause_ms)
         else:
             self.stays_failed = True
-            self.detail = f"{detail} ({because})" if detail else because
+            self.detail = StaysFailed(failure=detail, decision=because)
             retry_ms = self.streak.retry_ms(resource.restart_action, resource.retry_period_on_failure_ms)
             self.retry_at_ms = now_ms + retry_ms if retry_ms is not None else None
             if self.outdated and self.streak.failures > 1:
                 self.shorten_retry()
             if decision.verdict is RestartVerdict.FAIL_OVER:
-                self.wants_failover = f"{resource.name} failed and has no restarts left"
+                self.wants_failover = RestartsExhausted(resource=resource.name)
                 self.escalated = self.wants_failover
         self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
 
     def _retry_check(self, resource: Resource, now_ms: int, *, alone: bool, spare: bool) -> None:
         """Schedule the next attempt of a health check. Only the first of consecutive failures is recorded."""
         decision, known = check_policy.decide(resource, alone=alone, spare=spare), self.check_failure
-        detail, pause_ms = root_cause(self.detail), check_policy.interval_ms(resource)
+        detail, pause_ms = cause_of(self.detail), check_policy.interval_ms(resource)
         if known is None:
             self.restarts_ms = [*self.restarts_ms, now_ms][-check_policy.FLAPS :]
             if check_policy.is_flapping(self.restarts_ms, now_ms):
-                detail, pause_ms = f"{detail}; the check is flapping", max(pause_ms, check_policy.FLAP_HOLD_MS)
+                detail, pause_ms = Flapping(error=detail), max(pause_ms, check_policy.FLAP_HOLD_MS)
         failure = LocalFailure(detail=detail, because=decision.because, at_ms=now_ms)
         if known is None:
             self.check_failure = failure
@@ -347,7 +346,7 @@ class LocalResource:
         self.start_at_ms = now_ms + pause_ms
         due = not self.escalated or now_ms >= self.escalated_ms + check_policy.FAILOVER_AGAIN_MS
         if decision.verdict is RestartVerdict.FAIL_OVER and due:
-            self.wants_failover = self.escalated = f"the check {resource.name} does not pass"
+            self.wants_failover = self.escalated = CheckDoesNotPass(resource=resource.name)
             self.escalated_ms = now_ms
 
     def _end_check_failure(self) -> None:
@@ -364,16 +363,13 @@ class LocalResource:
     def restart_after_ignored_failure(self, detail: str) -> None:
         """Terminate and restart a resource that has failed in maintenance mode. This is not counted as a failure."""
         if self.state is ResourceState.ONLINE:
-            self.state, self.detail, self.dirty = ResourceState.FAILED, shortened(detail, DETAIL_LENGTH_MAX), True
+            self.state, self.detail, self.dirty = ResourceState.FAILED, fitted(detail, DETAIL_LENGTH_MAX), True
 
     def termination_failed(self, detail: str, now_ms: int) -> None:
         """Record a stop failure. The resource counts as running, and termination is retried."""
-        detail = shortened(detail, DETAIL_LENGTH_MAX)
+        detail = fitted(detail, DETAIL_LENGTH_MAX)
         if detail != self.detail:
-            because = (
-                f"termination is retried every {TERMINATE_RETRY_MS // 1000} s, and its group stays on this node until "
-                "that succeeds"
-            )
+            because = StopRetried(interval_ms=TERMINATE_RETRY_MS)
             self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
         self.state, self.detail, self.dirty = ResourceState.FAILED, detail, True
         self.check_failure = None

@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 
 from clussvc.migrations.sentences import groups, nodes, replicas, resources
 from clussvc.migrations.sentences.sentence import Wording
-from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.fact import Fact, is_same_text
 from clussvc.model.facts.texts import with_texts
 from clussvc.model.records import Record
 
@@ -52,7 +52,7 @@ def write_text(text: str) -> str:
     wordings = _BY_CODE.get(text.code, ()) if isinstance(text, Fact) else ()
     for wording in wordings:
         old = wording.read(str(text), read_text)
-        if old is not None and old.with_text(text) == text:
+        if old is not None and is_same_text(old.with_text(text), text):
             return str(text)  # It was read from this text, which may say more than its fields.
     for wording in wordings:
         written = wording.write(text, write_text)
@@ -70,7 +70,7 @@ def as_of_level_4(value: T, previous: object = None) -> T:
 
 
 def _translated(text: str, place: str) -> str:
-    if isinstance(text, Fact) and read_text(text, place) == text:
+    if isinstance(text, Fact) and is_same_text(read_text(text, place), text):
         return text
     translated = read_text(write_text(text), place)
     return text if type(translated) is type(text) is str and translated == text else translated

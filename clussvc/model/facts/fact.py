@@ -139,6 +139,11 @@ def fact_to_plain(fact: Fact) -> dict[str, Any]:
     return {"code": fact.code, "fields": {name: _plain(value) for name, value in fact.fields.items()}}
 
 
+def is_same_text(one: str, other: str) -> bool:
+    """Compare two texts with all their facts. ``==`` takes a fact and a plain text with its words for equal."""
+    return one is other or _plain(one) == _plain(other)
+
+
 def _plain(value: object) -> Any:
     if isinstance(value, Fact):
         return {**fact_to_plain(value), "text": str(value)}

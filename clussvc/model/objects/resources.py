@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.model.facts.fact import Text
+from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, PropertyValue
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, RELOAD_DUE, code_in
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.starts import StartRecord
-from clussvc.model.sentences.details import pending_properties
 from clussvc.model.states import ResourceState
 from clussvc.model.tags import tagged
 
@@ -128,7 +128,8 @@ class Resource:
 
     def awaits_restart_for(self, name: str) -> bool:
         """Return whether a change of this private property waits for a restart of the running resource."""
-        return name in pending_properties(self.restart_pending)
+        pending = RestartPending.within(self.restart_pending)
+        return pending is not None and name in pending.properties
 
     @property
     def warning_messages(self) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.records import NOBODY, Author
 
 REVISIONS_KEPT: Final = 20
@@ -30,7 +31,7 @@ class Revision:
     author: Author = NOBODY
     restores: int = 0
     """The revision to which a rollback has returned."""
-    error: str = ""
+    error: Text = ""
 
     @property
     def took_effect(self) -> bool:

@@ -8,12 +8,6 @@ from typing import Final
 MEASURED_DELAY: Final = -2
 """The stored value of ``FailoverDelay=measured``."""
 
-NOT_SUSPENDABLE: Final = "not-suspendable"
-READINESS_UNKNOWN: Final = "readiness-unknown"
-"""The words with which a monitor qualifies the state Online in ``ResourceReported.detail``. Fields of their own would
-change the frozen restart protocol 1.
-"""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartRecord:

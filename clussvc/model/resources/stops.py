@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.facts.fact import Text
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
 
@@ -36,6 +37,6 @@ class Kill:
     """A resource was killed during a planned stop. Kills are numbered in ascending order."""
 
     number: int
-    message: str
+    message: Text
     objects: tuple[str, ...]
     """The names of the resource, its group and its node. An instance also has the names without its number."""

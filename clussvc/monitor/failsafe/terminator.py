@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.suspension import StepFailed
 from clussvc.model.ids import ResourceId
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
@@ -158,7 +159,7 @@ class Terminator:
         except Exception as error:  # noqa: BLE001 -- such as a lack of threads, which must not keep anything running
             suspended = []
             for slot in (slot for unit in units for slot in unit):
-                slot.not_suspended = f"the monitor failed: {describe_error(error)}"
+                slot.not_suspended = StepFailed(step="the monitor", error=describe_error(error))
         kept = frozenset(slot.spec.resource for unit in suspended for slot in unit)
         failed = [slot for unit in units for slot in unit if slot.spec.resource not in kept]
         if beside.ident is None:

@@ -6,6 +6,7 @@ import signal
 from collections.abc import Callable
 from typing import Final
 
+from clussvc.model.facts.resources.causes import ProcessEnded, ProcessExited
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.handle.limits import ProcessLimits
 from clussvc.monitor.handle.sink import HandleSink
@@ -91,8 +92,8 @@ class ExitWatch:
 
     def _describe_end(self, process: ManagedProcess, printed: int) -> str:
         cause = process.describe_end()
-        if self._limits.ran_out_of_memory(process):
-            cause += ", out of memory (MemoryLimit)"
-        if process.ended == 0 and self._has_command_line():
-            cause += ", but it must stay in the foreground and not daemonize"
+        if isinstance(cause, ProcessEnded) and self._limits.ran_out_of_memory(process):
+            cause = cause.with_fields(out_of_memory=True)
+        if isinstance(cause, ProcessExited) and cause.status == 0 and self._has_command_line():
+            cause = cause.with_fields(may_have_daemonized=True)
         return plain_text(with_output(cause, self._resource_log.last_output(LAST_OUTPUT_BYTES, printed)))

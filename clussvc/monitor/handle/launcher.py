@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import CommandTimedOut
 from clussvc.model.monitor_messages import (
     ResourceSpec,
 )
-from clussvc.model.resources.failures import NOT_FINISHED
 from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.handle.limits import ProcessLimits
 from clussvc.monitor.handle.permit import RunPermit
@@ -80,7 +80,7 @@ class Launcher:
             self._processes.note_command(process)
             status = process.wait(limit_ms)
             if status is None:
-                message = f"{words[0]} {NOT_FINISHED} {limit_ms} ms and was killed"
+                message = CommandTimedOut(program=str(words[0]), limit_ms=int(limit_ms))
                 raise ClusterError("command-stuck", message, retryable=True)
         finally:
             self._processes.end_command(process)

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.facts.fact import Fact
+from clussvc.model.facts.resources.details import Drained, Waiting
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
@@ -14,11 +15,11 @@ from clussvc.model.monitor_messages import (
     WarningChanged,
 )
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
-from clussvc.model.resources.failures import WAITING_FOR
 from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
 from clussvc.monitor.handle.sink import HandleSink
 from clussvc.monitor.isolation import arguments
 from clussvc.monitor.isolation.rate_limit import RateLimit
+from clussvc.monitor.notices import one_line
 from clussvc.plugin.masking import head
 from clussvc.plugin.sdk.property_bag import plain_text
 
@@ -74,7 +75,11 @@ class Reporter:
     def report_waiting(self, subject: str) -> None:
         """Report what a start is waiting for."""
         if self._progress_limit.allows():
-            self._sink.progressed(self._resource, WAITING_FOR + " ".join(plain_text(subject).split()))
+            self._sink.progressed(self._resource, Waiting(subject=one_line(subject)))
+
+    def report_drained(self) -> None:
+        """Report that a stopping resource no longer needs the others of its group."""
+        self._sink.progressed(self._resource, Drained())
 
     def report_failure(self, run: int, why: str) -> None:
         """Report that the run with this number has failed."""

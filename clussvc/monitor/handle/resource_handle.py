@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     RESTART_PENDING_KEY,
-    RESTART_PENDING_PREFIX,
     SERVING_LEVEL,
     LogLevel,
     ReloadFailed,
@@ -261,7 +261,7 @@ class ResourceHandle:
     def report_restart_pending(self, spec: ResourceSpec) -> None:
         """Report which changed properties wait for the next start, or that none does any more."""
         if names := self.properties.awaiting_restart(spec.private):
-            self._notices.raise_warning(RESTART_PENDING_KEY, RESTART_PENDING_PREFIX + ", ".join(names))
+            self._notices.raise_warning(RESTART_PENDING_KEY, RestartPending(properties=tuple(names)))
         else:
             self._notices.clear_warning(RESTART_PENDING_KEY)
 
@@ -417,6 +417,9 @@ class ResourceHandle:
 
     def report_progress(self, checkpoint: int) -> None:
         self._reporter.report_progress(checkpoint)
+
+    def report_drained(self) -> None:
+        self._reporter.report_drained()
 
     def report_waiting(self, subject: str) -> None:
         self.is_waiting = True

@@ -25,6 +25,7 @@ from dataclasses import dataclass, field, replace
 from typing import IO, Any, Final, TypeAlias
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ProcessExited, ProcessKilled
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.safe_points import without_abort
 from clussvc.monitor.process.tags import ProcessTags
@@ -94,10 +95,11 @@ class ManagedProcess:
         if status is None:
             return f"process {self.pid} ({self.argv[0]}) runs"
         if status >= 0:
-            return f"process {self.pid} ({self.argv[0]}) ended with exit status {status}"
+            return ProcessExited(pid=self.pid, program=self.argv[0], status=status)
+        name = f"signal {-status}"
         with contextlib.suppress(ValueError):
-            return f"process {self.pid} ({self.argv[0]}) was ended by {signal.Signals(-status).name}"
-        return f"process {self.pid} ({self.argv[0]}) was ended by signal {-status}"
+            name = signal.Signals(-status).name
+        return ProcessKilled(pid=self.pid, program=self.argv[0], signal=name)
 
     def reap(self) -> bool:
         """Reap the process and close its pidfd. Returns False if it is still running."""
@@ -238,4 +240,4 @@ def _require_directory(directory: str, run_as: RunAs) -> None:
     except OSError:
         exists = False
     if not exists:
-        raise ClusterError("folder-not-found", f"there is no directory {directory!r} on this node")
+        raise ClusterError("folder-not-found", f"there is no directory {directory!r}")

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import partial
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.suspension import SuspendedTooLong
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.monitor.calls.timeouts import NEVER_MS, short_timeout_ms
 from clussvc.monitor.calls.workers import CallKind
@@ -97,7 +98,7 @@ class Resumer:
         # The addresses stay silent until the processes have been killed.
         self._cgroups.kill_without_waiting(slot.spec.resource for slot in expired)
         for slot in expired:
-            slot.not_suspended = f"it was suspended for longer than its limit of {slot.spec.suspend_ms / 1000:g} s"
+            slot.not_suspended = SuspendedTooLong(limit_ms=slot.spec.suspend_ms)
             slot.handle.reason = StateChangeReason.RUNDOWN
             self._states.terminate(slot, ResourceState.OFFLINE, f"terminated: {slot.not_suspended}")
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from clussvc.model.facts.resources.suspension import BeingResumed, BeingTerminated, CallRunning, NotOnline
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.states import ResourceState
 from clussvc.monitor.calls.workers import CallKind
@@ -43,11 +44,11 @@ def obstacle_of(slot: ResourceSlot) -> str:
     """
     call = slot.call
     if slot.state is not ResourceState.ONLINE:
-        return f"it was {slot.state.value}"
+        return NotOnline(state=slot.state.value)
     if not slot.handle.in_run or slot.termination is not None:
-        return "it was being terminated"
+        return BeingTerminated()
     if slot.resume_call is not None:
-        return "it was being resumed"
+        return BeingResumed()
     if call is not None and call.kind is not CallKind.POLL:
-        return f"its {call.kind.value} was running"
+        return CallRunning(call=call.kind.value)
     return slot.suspension_obstacle if slot.suspension is None else ""

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+from clussvc.model.facts.resources.suspension import NotFrozen, StepFailed, StepTimedOut
 from clussvc.model.ids import ResourceId
 from clussvc.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.monitor.process.cgroups import MonitorCgroups
@@ -141,7 +142,7 @@ class Suspender:
             for slot, _ in calls:
                 problem = problems.get(slot.spec.resource)
                 if problem is None and monotonic_ms() >= self._deadline_ms:
-                    problem = f"{name} did not return in time"
+                    problem = StepTimedOut(step=name)
                 if problem:
                     for _, call in calls:
                         call.abort()
@@ -156,7 +157,7 @@ class Suspender:
             try:
                 step()
             except Exception as error:  # noqa: BLE001 -- whatever it was, the group is terminated
-                problems[slot.spec.resource] = f"{name} failed: {describe_error(error)}"
+                problems[slot.spec.resource] = StepFailed(step=name, error=describe_error(error))
             else:
                 problems[slot.spec.resource] = ""
             self._returned.put(None)
@@ -212,5 +213,4 @@ def has_entry_point(slot: ResourceSlot, name: str) -> bool:
 
 def _why_not_frozen(group: ControlGroup | None) -> str:
     stuck = group.uninterruptible() if group is not None else None
-    detail = f": process {stuck} ({command_name(stuck)}) is in uninterruptible sleep" if stuck else ""
-    return f"its processes could not be frozen in time{detail}"
+    return NotFrozen(pid=stuck, program=command_name(stuck)) if stuck else NotFrozen()

@@ -76,7 +76,7 @@ class TypeCatalogue:
             raise _broken(name, error) from error
         raise ClusterError(
             "type-not-installed",
-            f"the resource type {name!r} is not installed on this node; install the package that provides it",
+            f"the resource type {name!r} is not installed; install the package that provides it",
         )
 
     def built_in_type(self, name: str) -> type[ResourceType] | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ExceptionRaised
 from clussvc.plugin.sdk.property_bag import plain_text
 from clussvc.system.guarded import UnsafePathError
 
@@ -18,7 +19,9 @@ def describe_error(error: object) -> str:
     if isinstance(error, UnsafePathError):
         return plain_text(str(error))
     try:
-        return plain_text(error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}")
+        if isinstance(error, ClusterError):
+            return plain_text(error.message)
+        return plain_text(ExceptionRaised(exception=type(error).__name__, message=str(error)))
     except CallAborted:
         raise
     except BaseException:  # noqa: BLE001 -- its __str__ is foreign code too

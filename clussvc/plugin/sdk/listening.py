@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.system.net.listeners import describe_listener, listening_addresses
 
 ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 -- nothing listens there
@@ -21,7 +22,7 @@ def require_free(port: int, addresses: Sequence[str], remedy: str) -> None:
     for address in addresses:
         if _bind_error(port, address) == errno.EADDRINUSE:
             listener = describe_listener(port, address) or "another program"
-            raise ClusterError(PORT_TAKEN, f"port {port} is taken on this node by {listener}: {remedy}")
+            raise ClusterError(PORT_TAKEN, InUse(problem=f"port {port} is taken by {listener}: {remedy}"))
 
 
 def require_listening(pid: int, port: int, addresses: Sequence[str], remedy: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.model.facts.resources.causes import WithOutput
 from clussvc.model.user_input.text import readable
 from clussvc.plugin import masking
 from clussvc.system.masking import redactor
@@ -19,11 +20,11 @@ def with_output(failure: str, output: str, *, length_max: int = LENGTH_MAX) -> s
     # Secrets are masked before the text is cut, because a part of one would no longer be recognised.
     masked = redactor().redact(readable(output)) if output else ""
     lines = [" ".join(line.split()) for line in masked.splitlines() if line.strip()][-LAST_LINES:]
-    room = length_max - len(failure) - len(": ...")
+    room = length_max - len(failure) - len(WithOutput(error="", output="..."))
     if not lines or room <= 0:
         return failure
     tail = LINE_SEPARATOR.join(lines)
     if len(tail) > room:
         whole_words = masking.tail(tail, room + 1).partition(" ")[2].removeprefix(LINE_SEPARATOR.lstrip())
         tail = f"...{whole_words or masking.tail(tail, room)}"
-    return f"{failure}: {tail}"
+    return WithOutput(error=failure, output=tail)

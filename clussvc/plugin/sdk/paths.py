@@ -49,12 +49,12 @@ def data_directory(resource: Resource, path: str, *, user: str = "", mode: int =
             "folder-not-found", f"the directory {directory} cannot be created: {error.strerror}"
         ) from error
     except KeyError:
-        raise ClusterError("user-not-found", f"there is no user {user!r} on this node") from None
+        raise ClusterError("user-not-found", f"there is no user {user!r}") from None
     if account is not None and (owner := directory.stat().st_uid) != account.pw_uid:
         if any(directory.iterdir()):
             raise ClusterError(
                 "data-unusable",
-                f"{directory} is owned by user id {owner}, but {user} has id {account.pw_uid} on this node. Run"
+                f"{directory} is owned by user id {owner}, but {user} has id {account.pw_uid}. Run"
                 f" 'chown -R {user}: {directory}', and make sure that {user} has the same id on all nodes",
             )
         directory.give_to(user)

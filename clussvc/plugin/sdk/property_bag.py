@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.fact import Fact, masked_fact
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.settings import PROPERTY_BYTES_MAX
@@ -165,8 +167,17 @@ class PropertyBag(PropertyView):
 
 
 def plain_text(text: object) -> str:
-    """Convert any object to a string of bounded length that can be encoded and cannot control a terminal."""
-    return readable(masking.head(str(text), TEXT_MAX).encode("utf-8", "backslashreplace").decode())
+    """Convert any object to a string of bounded length that can be encoded and cannot control a terminal.
+
+    A fact stays one.
+    """
+    if isinstance(text, Fact):
+        return masked_fact(fitted(text, TEXT_MAX, masking.head), _printable, "...")
+    return _printable(str(text))
+
+
+def _printable(text: str) -> str:
+    return readable(masking.head(text, TEXT_MAX).encode("utf-8", "backslashreplace").decode())
 
 
 def _exact(text: str) -> str:

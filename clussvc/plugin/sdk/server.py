@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin import masking
 from clussvc.plugin.sdk.paths import addresses, remove_runtime_directory
@@ -57,7 +58,9 @@ class ServerType(ResourceType):
             for reason in missing(programs=[program])
         ]
         taken = missing(ports=[int(str(values["Port"]))], address=address) if values.get("Port") else ()
-        return problems + [f"{reason}: stop the program that listens there, or set another Port" for reason in taken]
+        return problems + [
+            with_remedy(reason, ": stop the program that listens there, or set another Port") for reason in taken
+        ]
 
     def online(self) -> None:
         """Start the server, and wait until its health check succeeds."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin import masking
@@ -104,7 +105,7 @@ def as_problems(answer: object) -> tuple[str, ...]:
     if answer is False:
         return ("the check returned False without a reason",)
     items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
-    return tuple(masking.head(plain_text(each), PROBLEM_LENGTH_MAX) for each in items[:PROBLEMS_MAX] if each)
+    return tuple(fitted(plain_text(each), PROBLEM_LENGTH_MAX, masking.head) for each in items[:PROBLEMS_MAX] if each)
 
 
 def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int, blame: str = "") -> tuple[str, ...]:

@@ -322,6 +322,9 @@ class Resource(Protocol):
         timeout.
         """
 
+    def report_drained(self) -> None:
+        """Report during ``offline`` that no client is left, so that the other resources of the group may stop."""
+
     def report_waiting(self, subject: str) -> None:
         """Show in status what the start waits for, and restart the pending timeout. A stop then interrupts at once."""
 

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.system.guarded import GuardedPath, UnsafePathError
 from clussvc.system.host.distribution import package_hint
 from clussvc.system.net.freebind import bind_early
@@ -55,8 +56,8 @@ def missing(
     """
     return (
         *(_describe_program(name) for name in programs if not _has_program(name)),
-        *(f"there is no file {path} on this node" for path in files if _lacks_file(path)),
-        *(f"there is no directory {path} on this node" for path in directories if _lacks_directory(path)),
+        *(f"there is no file {path}" for path in files if _lacks_file(path)),
+        *(f"there is no directory {path}" for path in directories if _lacks_directory(path)),
         *_unknown("user", users, pwd.getpwnam),
         *_unknown("user group", groups, grp.getgrnam),
         *(_describe_taken(port, address) for port in ports if _is_taken(port, address)),
@@ -112,7 +113,7 @@ def forbidden(user: str, group: str, paths: Iterable[str]) -> Iterator[str]:
         real = Path(os.path.realpath(path))  # unguarded: this only predicts what the user will find
         for part in (*reversed(real.parents), real):
             if _denies_execution(part, account.pw_uid, groups):
-                yield f"the user {user} lacks the permission x for {part} on this node"
+                yield f"the user {user} lacks the permission x for {part}"
                 break
 
 
@@ -152,8 +153,8 @@ def _has_program(name: str) -> bool:
 
 def _describe_program(name: str) -> str:
     if "/" in name and _has(name, GuardedPath.is_file):
-        return f"the program {name} is not executable on this node"
-    return f"there is no program {name} on this node"
+        return f"the program {name} is not executable"
+    return f"there is no program {name}"
 
 
 def _unknown(kind: str, names: Iterable[str], find: Callable[[str], object]) -> Iterator[str]:
@@ -161,12 +162,12 @@ def _unknown(kind: str, names: Iterable[str], find: Callable[[str], object]) -> 
         try:
             find(name)
         except KeyError:
-            yield f"there is no {kind} {name} on this node"
+            yield f"there is no {kind} {name}"
 
 
 def _describe_taken(port: int, address: str) -> str:
     listener = describe_listener(port, address)
-    return f"port {port} is taken on this node{f' by {listener}' if listener else ''}"
+    return InUse(problem=f"port {port} is taken{f' by {listener}' if listener else ''}")
 
 
 def _is_taken(port: int, address: str) -> bool:

@@ -58,14 +58,16 @@ from clussvc.consensus.transport.wire import FrameKind
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.groups.providers import host_mounts, readiness_values
+from clussvc.migrations.sentences.resources import READINESS_PROBLEM
+from clussvc.migrations.sentences.translation import read_text
 from clussvc.model.errors import ClusterError
-from clussvc.model.facts.texts import facts_of
+from clussvc.model.facts.resources.details import Waiting
+from clussvc.model.facts.texts import facts_of, with_texts
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.records import GAP
 from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
-from clussvc.model.sentences.details import reports_waiting
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel
@@ -402,7 +404,7 @@ class NodeQueries:
 
 def _is_running(resource: Resource) -> bool:
     """Return whether a resource may be using its own port, which is not so if it keeps failing to start."""
-    has_failed = resource.detail and not reports_waiting(resource.detail)
+    has_failed = resource.detail and not isinstance(resource.detail, Waiting)
     failing = has_failed or any(not each.recovered for each in resource.failures)
     return resource.state is ResourceState.ONLINE or (resource.state.pending and not failing)
 
@@ -410,4 +412,6 @@ def _is_running(resource: Resource) -> bool:
 def _decoded(reply: bytes) -> dict[str, Any]:
     """Return a node's reply with the facts of its texts. Raises ValueError."""
     answer: dict[str, Any] = json.loads(reply)
+    if "facts" not in answer and "problems" in answer:  # The node runs release 0.5.0.
+        answer["problems"] = with_texts(answer["problems"], lambda text, _: read_text(text, READINESS_PROBLEM))
     return codec.attach_facts(answer, answer.pop("facts", {}))

@@ -382,7 +382,7 @@ class TypeInspector:
                 raise ValueError("its process exited" if not chunk else "its reply is too long")
             answer += chunk
         reply: dict[str, Any] = json.loads(answer)
-        return reply
+        return codec.attach_facts(reply, reply.pop("facts"))
 
     def _wait_readable(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
         """Wait for output. The time in which a background process waits for a processor does not count."""

@@ -9,19 +9,23 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from itertools import accumulate
 from typing import Final
 
 import structlog
 
 from clussvc.groups.providers import host_mounts, readiness_values
+from clussvc.migrations.sentences.translation import as_of_level_4
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import all_of
+from clussvc.model.facts.resources.sizes import fitted, stored_bytes
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.levels import FACTS_LEVEL
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.objects.nodes import Node
 from clussvc.model.objects.resources import Resource
 from clussvc.model.reports import Report
-from clussvc.model.resources.failures import naming_node
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.alternatives import idle_if_owned
 from clussvc.state.updates import ReportUnready, Update
@@ -37,6 +41,7 @@ PAUSES_MAX: Final = 12
 """How many such delays a long move can cause. A check of thousands of resources would take the processor from it."""
 REPORTED_MAX: Final = 200
 """Maximum number of unready resources in a report. A larger number is likely to have a single cause."""
+REPORTED_BYTES_MAX: Final = 384 << 10
 REASON_LENGTH_MAX: Final = 300
 
 ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
@@ -48,12 +53,19 @@ def _link_faults(node: Node) -> tuple[str, ...]:
     return tuple(each.trouble for each in node.interfaces)
 
 
-def _shortened(reason: str) -> str:
+def _shortened(reason: str, limit: int) -> str:
     """Cut a long reason after its last complete sentence, or else between two words."""
-    if len(reason) <= REASON_LENGTH_MAX:
+    if len(reason) <= limit:
         return reason
-    kept = reason[: REASON_LENGTH_MAX - len(" [...]")]
+    kept = reason[: limit - len(" [...]")]
     return kept.rpartition(". ")[0] or f"{kept.rpartition(' ')[0] or kept} [...]"
+
+
+def _bounded(unready: Mapping[ResourceId, str]) -> dict[ResourceId, str]:
+    """Return the first reasons, as many as fit into one log entry."""
+    items = list(unready.items())[:REPORTED_MAX]
+    totals = accumulate(stored_bytes(reason) for _, reason in items)
+    return {key: reason for (key, reason), total in zip(items, totals, strict=True) if total <= REPORTED_BYTES_MAX}
 
 
 class ReadinessChecker:
@@ -166,12 +178,14 @@ class ReadinessChecker:
             return
         unused = idle_if_owned(config, self._node, dict(zip((each.id for each in concerned), answers, strict=True)))
         unready = kept | {
-            each.id: _shortened(naming_node("; ".join(problems), own.name))
+            each.id: fitted(all_of(problems), REASON_LENGTH_MAX, _shortened)
             for each, problems in zip(concerned, answers, strict=True)
             if problems and each.id not in unused
         }
-        reported = dict(list(unready.items())[:REPORTED_MAX])
-        refusal = self._execute(ReportUnready(node=self._node, resources=reported)) if reported != own.unready else None
+        reported = _bounded(unready)
+        update = ReportUnready(node=self._node, resources=reported)
+        stored = as_of_level_4(update) if config.level < FACTS_LEVEL else update
+        refusal = self._execute(update) if stored.resources != own.unready else None
         if refusal is None:
             self._checked, self._checked_s = checked, time.monotonic()
             self._round_s = UNREADY_ROUND_S if 0 < len(reported) < REPORTED_MAX else ROUND_S

@@ -25,6 +25,7 @@ from clussvc.model.facts.nodes.down import (
     ReleasedByStoppedNode,
 )
 from clussvc.model.facts.nodes.events import NodeIsUp, NodeWasStopped, NodeWentDown
+from clussvc.model.facts.resources.failures import FailedOperation, failure_in
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.messages import Message
 from clussvc.model.objects.groups import Group, Move
@@ -44,7 +45,6 @@ from clussvc.model.reports import (
     voters_changed,
 )
 from clussvc.model.resources.clone_state import is_orphaned
-from clussvc.model.resources.failures import failed_operation
 from clussvc.model.resources.node_attributes import (
     ATTRIBUTES_MAX,
     TOTAL_LENGTH_MAX,
@@ -146,7 +146,7 @@ def _without_failures_on(config: Config, node: Node) -> Config:
         kept = tuple(
             failure
             for failure in resource.failures
-            if failure.node != node.id or failed_operation(failure.detail) == "stop"
+            if failure.node != node.id or failure_in(failure.detail).operation is FailedOperation.STOP
         )
         if kept != resource.failures:
             changed.append(replace(resource, failures=kept))

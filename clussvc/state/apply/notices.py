@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources import events
+from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, WARNINGS_MAX
 from clussvc.model.objects.resources import ReloadFailure, Resource
 from clussvc.model.outages.network import with_delay
@@ -22,7 +24,6 @@ from clussvc.model.resources.data.data_risks import DATA_LOST, DATA_LOST_LEVEL
 from clussvc.model.resources.data.disk_protection import FENCE_WAIT_LEVEL, PROTECTED, PROTECTION_KEY, UNPROTECTED
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.model.sentences.details import pending_properties
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.programs import RELOAD_REQUEST
 from clussvc.state.apply.replicas.data_risks import lasting_warnings, with_optional_move
@@ -54,7 +55,8 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
     has_events = code_in(update.key) != FAILED_ATTEMPT
     has_events = has_events and (code_in(update.key) != RELOAD_DUE or config.level < RELOAD_DUE_LEVEL)
     if has_events and update.text and update.key not in resource.warnings:
-        records = _record("resource.warning", resource, node, f"on {node}", update.text, Severity.WARNING)
+        message = events.WarningRaised(resource=resource.name, node=node, notice=update.text)
+        records = _record("resource.warning", message, update.text, Severity.WARNING)
     is_loss = config.level >= DATA_LOST_LEVEL and code_in(update.key) == DATA_LOST
     if config.groups[resource.group].owned != update.node and not is_loss:
         return Accepted(config=config, records=records)
@@ -82,11 +84,10 @@ def _set_disk_protection(config: Config, resource: Resource, update: SetResource
 
 
 def _cleared(resource: Resource, node: str, key: str, former: str) -> tuple[Record, ...]:
-    name = "resource.warning_cleared"
-    if key != RESTART_PENDING_KEY:
-        return _record(name, resource, node, "no longer reports", former, Severity.INFORMATION)
-    message = f"Resource {resource.name} no longer needs a restart to apply {', '.join(pending_properties(former))}."
-    return event_records(name, message, kind="resource", subject=resource.name, because=former, node=node)
+    message: events.ResourceEvent = events.WarningCleared(resource=resource.name, node=node, notice=former)
+    if key == RESTART_PENDING_KEY and isinstance(former, RestartPending):
+        message = events.RestartNoLongerNeeded(resource=resource.name, node=node, properties=former.properties)
+    return _record("resource.warning_cleared", message, former, Severity.INFORMATION)
 
 
 def report_resource_event(config: Config, update: ReportResourceEvent) -> Result:
@@ -95,9 +96,8 @@ def report_resource_event(config: Config, update: ReportResourceEvent) -> Result
     if isinstance(resource, Report):
         return resource
     node, severity = config.node_name(update.node), Severity.ERROR if update.error else Severity.WARNING
-    return Accepted(
-        config=config, records=_record("resource.event", resource, node, f"on {node}", update.text, severity)
-    )
+    message = events.EventRaised(resource=resource.name, node=node, notice=update.text)
+    return Accepted(config=config, records=_record("resource.event", message, update.text, severity))
 
 
 def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result:
@@ -106,8 +106,9 @@ def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result
     if isinstance(resource, Report):
         return resource
     node, info = config.node_name(update.node), find_type(config, resource.type)
-    what = f"could not reload {', '.join(update.rejected)} on {node} and keeps the previous values"
-    records = _record("resource.reload_failed", resource, node, what, update.reason, Severity.ERROR)
+    rejected = tuple(update.rejected)
+    message = events.ReloadRejected(resource=resource.name, node=node, properties=rejected, error=update.reason)
+    records = _record("resource.reload_failed", message, update.reason, Severity.ERROR)
     current = complete_private(info, resource.private) if info is not None else resource.private
     if any(current.get(name) != value for name, value in update.rejected.items()):
         return Accepted(config=config, records=records)
@@ -147,15 +148,9 @@ def resources_stable(config: Config, update: ResourcesStable) -> Result:
     return Accepted(config=with_resources(config, stable))
 
 
-def _record(name: str, resource: Resource, node: str, what: str, text: str, severity: Severity) -> tuple[Record, ...]:
+def _record(name: str, message: events.ResourceEvent, because: str, severity: Severity) -> tuple[Record, ...]:
     return event_records(
-        name,
-        f"Resource {resource.name} {what}: {text.rstrip('.')}.",
-        kind="resource",
-        subject=resource.name,
-        because=text,
-        severity=severity,
-        node=node,
+        name, message, kind="resource", subject=message.resource, because=because, severity=severity, node=message.node
     )
 
 

@@ -6,13 +6,14 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources import events
+from clussvc.model.facts.resources.restarts import IgnoredInMaintenance
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.objects.groups import Group
 from clussvc.model.objects.resources import Resource
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale
-from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, naming_node, root_cause
-from clussvc.model.sentences.resource_events import UNWANTED
+from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.state.resources.alternatives import is_idle, without_spares
 from clussvc.state.resources.group_state import group_state
@@ -27,15 +28,13 @@ from clussvc.state.result import (
 )
 from clussvc.state.updates import ReportServing, ReportStates, ResourceFailure, SetResourceWarning
 
-LATE_MS = 1_000
-"""The event of a failure includes its age if it is reported at least this late."""
 ESTABLISHED_MS = 10_000
 """A resource that has been online for this long is not part of the same start as one that comes online now."""
 
 _GROUP_EVENTS = {
-    GroupState.ONLINE: ("group.online", 1201, Severity.INFORMATION, "is online"),
-    GroupState.FAILED: ("group.failed", 1202, Severity.ERROR, "has failed"),
-    GroupState.OFFLINE: ("group.offline", 1204, Severity.INFORMATION, "is offline"),
+    GroupState.ONLINE: (1201, Severity.INFORMATION),
+    GroupState.FAILED: (1202, Severity.ERROR),
+    GroupState.OFFLINE: (1204, Severity.INFORMATION),
 }
 
 
@@ -94,10 +93,8 @@ def set_ignored_failure(config: Config, resource: Resource, update: SetResourceW
         return Accepted(config=config)
     if update.text:
         changed = replace(resource, warnings={**resource.warnings, IGNORED_FAILURE: update.text})
-        because = "it is not restarted in maintenance mode"
-        records = _failure_record(
-            config, ResourceFailure(resource=resource.id, detail=update.text, because=because), node
-        )
+        failure = ResourceFailure(resource=resource.id, detail=update.text, because=IgnoredInMaintenance())
+        records = _failure_record(config, failure, node)
     else:
         changed = without_ignored_failure(resource)
         records = _resource_records(changed, node)
@@ -143,16 +140,13 @@ def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tupl
     resource = config.resources.get(failure.resource)
     if resource is None:
         return ()
-    detail = (failure.detail or "its monitor gave no reason").rstrip(".")
-    often = "failed" if failure.count == 1 else f"failed {failure.count} times"
-    last = "" if failure.count == 1 else "most recently: "
-    late = f"reported {failure.ago_ms / 1000:.0f} s later" if failure.ago_ms >= LATE_MS else ""
+    detail, late_ms = failure.detail or "its monitor gave no reason", failure.ago_ms
     return event_records(
         "resource.failed",
-        f"Resource {resource.name} {often} on {node}: {last}{naming_node(root_cause(detail), node)}.",
+        events.ResourceFailed.of(detail, resource=resource.name, node=node, failures=failure.count, late_ms=late_ms),
         kind="resource",
         subject=resource.name,
-        because="; ".join(part for part in (detail, failure.because, late) if part),
+        because=events.FailureHandled(failure=detail, decision=failure.because, late_ms=late_ms),
         event_id=1069,
         severity=Severity.ERROR,
         node=node,
@@ -163,19 +157,12 @@ def _resource_records(resource: Resource, node: str) -> tuple[Record, ...]:
     """Return the event for a resource that is now online or offline. Pending states have none, and failures have their
     own.
     """
-    name = resource.name
-    if resource.state in (ResourceState.ONLINE, ResourceState.OFFLINE):
-        state_name = resource.state.value.lower()
-        because = resource.detail or f"{node} reported it"
-        return event_records(
-            f"resource.{state_name}",
-            f"Resource {name} is {state_name} on {node}.",
-            kind="resource",
-            subject=name,
-            because=because,
-            node=node,
-        )
-    return ()
+    if resource.state not in (ResourceState.ONLINE, ResourceState.OFFLINE):
+        return ()
+    event = events.ResourceOnline if resource.state is ResourceState.ONLINE else events.ResourceOffline
+    message = event(resource=resource.name, node=node)
+    because = resource.detail or events.ReportedByOwner(node=node)
+    return event_records(event.code, message, kind="resource", subject=resource.name, because=because, node=node)
 
 
 def _group_records(before: Config, after: Config, groups: list[GroupId], node: str, at_ms: int = 0) -> Iterable[Record]:
@@ -184,17 +171,16 @@ def _group_records(before: Config, after: Config, groups: list[GroupId], node: s
     for group_id in groups:
         state = group_state(new[group_id])
         if state is not group_state(old[group_id]) and state in _GROUP_EVENTS:
-            detail = _latecomers(old[group_id], at_ms) if state is GroupState.ONLINE else ""
-            yield from _group_record(after.groups[group_id], state, new[group_id], node, detail)
+            latecomers = _latecomers(old[group_id], at_ms) if state is GroupState.ONLINE else ()
+            yield from _group_record(after.groups[group_id], state, new[group_id], node, latecomers)
 
 
-def _latecomers(before: list[Resource], at_ms: int) -> str:
+def _latecomers(before: list[Resource], at_ms: int) -> tuple[str, ...]:
     """Name the resources that complete a group whose others have long been online, lest it read as a new start."""
     running = [each for each in before if each.state is ResourceState.ONLINE]
     if not running or not all(0 < each.since_ms <= at_ms - ESTABLISHED_MS for each in running):
-        return ""
-    names = ", ".join([each.name for each in before if each.state is not ResourceState.ONLINE][:12])
-    return f", now including {names}; its other resources were already online"
+        return ()
+    return tuple(resource.name for resource in before if resource.state is not ResourceState.ONLINE)[:12]
 
 
 def _members(config: Config, groups: list[GroupId]) -> dict[GroupId, list[Resource]]:
@@ -206,17 +192,21 @@ def _as_observed(resource: Resource) -> Resource:
 
 
 def _group_record(
-    group: Group, state: GroupState, resources: list[Resource], node: str, detail: str
+    group: Group, state: GroupState, resources: list[Resource], node: str, latecomers: tuple[str, ...]
 ) -> tuple[Record, ...]:
-    name, event_id, severity, description = _GROUP_EVENTS[state]
-    failed = [resource.name for resource in resources if resource.state is ResourceState.FAILED]
-    because = f"failed: {', '.join(failed[:12])}" if failed else f"all of its resources are {state.value.lower()}"
+    event_id, severity = _GROUP_EVENTS[state]
+    message: events.GroupStateEvent = events.GroupOnline(group=group.name, node=node, latecomers=latecomers)
+    if state is not GroupState.ONLINE:
+        event = events.GroupFailed if state is GroupState.FAILED else events.GroupOffline
+        message = event(group=group.name, node=node)
     running = (resource for resource in resources if resource.state is ResourceState.ONLINE)
-    if state is GroupState.ONLINE and not all(resource.persistent_state for resource in running):
-        because += UNWANTED
+    is_unwanted = state is GroupState.ONLINE and not all(resource.persistent_state for resource in running)
+    because: str = events.AllResources(state=state.value.lower(), is_unwanted=is_unwanted)
+    if failed := tuple(resource.name for resource in resources if resource.state is ResourceState.FAILED):
+        because = events.ResourcesFailed(resources=failed[:12])
     return event_records(
-        name,
-        f"Group {group.name} {description} on {node}{detail}.",
+        message.code,
+        message,
         kind="group",
         subject=group.name,
         because=because,

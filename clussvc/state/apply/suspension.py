@@ -5,6 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.suspension import (
+    GroupOverlapped,
+    GroupResumed,
+    GroupTerminated,
+    OverlapOnNode,
+    SuspensionEnded,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
@@ -31,19 +38,13 @@ def report_suspensions(config: Config, update: ReportSuspensions) -> Result:
 
 
 def _records(ended: EndedSuspension, group: str, node: str) -> tuple[Record, ...]:
-    duration, because = f"{ended.duration_ms / 1000:.2f} s", ended.terminated_because
-    stall = f", after a stall of {ended.stall_ms / 1000:.2f} s," if ended.stall_ms else ""
-    if not because:
-        name, outcome = "group.resumed", f"was suspended on {node} for {duration}{stall} and has resumed"
-    elif ended.duration_ms:
-        name = "group.terminated"
-        outcome = f"was suspended on {node} for {duration}{stall} and then terminated, because {because}"
-    else:
-        name = "group.terminated"
-        outcome = f"was terminated on {node} instead of being suspended, because {because}"
+    times = {"duration_ms": ended.duration_ms, "stall_ms": ended.stall_ms}
+    message: SuspensionEnded = GroupResumed(group=group, node=node, cause=ended.cause, **times)
+    if ended.terminated_because:
+        message = GroupTerminated(group=group, node=node, cause=ended.cause, obstacle=ended.terminated_because, **times)
     return event_records(
-        name,
-        f"Group {group} {outcome}. It had to stop serving because {ended.cause}.",
+        message.code,
+        message,
         kind="group",
         subject=group,
         because=ended.cause,
@@ -60,19 +61,20 @@ def report_overlaps(config: Config, update: ReportOverlaps) -> Result:
     known = [overlap for overlap in update.overlaps if overlap.group in config.groups]
     records = tuple(overlap_record(config, overlap, node.name) for overlap in known)
     for overlap in known if config.level >= FENCE_WAIT_LEVEL else ():
-        text = f"on {node.name}, {overlap.cause}"
+        text = OverlapOnNode(node=node.name, cause=overlap.cause)
         config = with_groups(config, [replace(config.groups[overlap.group], overlap=text)])
     return Accepted(config=config, records=records)
 
 
 def overlap_record(config: Config, overlap: Overlap, node: str) -> Record:
     """Return the event for an overlap on the node of that name."""
-    group, duration = config.groups[overlap.group].name, f"{overlap.duration_ms / 1000:.3f} s"
-    when = f"for up to {duration}" if overlap.at_most else f"until {duration} after {node} noticed"
+    group = config.groups[overlap.group].name
+    message = GroupOverlapped(
+        group=group, node=node, duration_ms=overlap.duration_ms, is_upper_bound=overlap.at_most, cause=overlap.cause
+    )
     (record,) = event_records(
         "group.overlap",
-        f"Possible overlap: group {group} may have run on {node} and on another node {when}, because {overlap.cause}."
-        " Check its data. FencingRequired=1 with a fence device prevents this.",
+        message,
         kind="group",
         subject=group,
         because=overlap.cause,

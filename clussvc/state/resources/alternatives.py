@@ -10,17 +10,14 @@ Only a node knows all its subnets. The owner therefore tries each address once, 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Final
 
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.details import IdleAlternative
+from clussvc.model.facts.resources.readiness import SubnetMissing
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.resources import Resource
-from clussvc.model.sentences.details import is_subnet_missing
 from clussvc.model.states import ResourceState
 from clussvc.state.resources.dependency import blocked_by, is_optional
-
-IDLE_DETAIL: Final = "it is an alternative for other nodes"
-"""The detail with which the owner reports an idle resource as Offline."""
 
 
 def dispensable(missing: Collection[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:
@@ -60,7 +57,7 @@ def permits_group(config: Config, resource: Resource, node: NodeId) -> bool:
 
 def is_idle(resource: Resource) -> bool:
     """Return whether the owner has reported that it does not use this alternative."""
-    return resource.state is ResourceState.OFFLINE and resource.detail == IDLE_DETAIL
+    return resource.state is ResourceState.OFFLINE and isinstance(resource.detail, IdleAlternative)
 
 
 def without_spares(resources: Iterable[Resource]) -> list[Resource]:
@@ -74,7 +71,7 @@ def without_spares(resources: Iterable[Resource]) -> list[Resource]:
 
 def idle_if_owned(config: Config, node: NodeId, problems: Mapping[ResourceId, Iterable[str]]) -> set[ResourceId]:
     """Return the resources whose readiness problems on the node do not matter, because they would be idle there."""
-    lacking = {key for key, texts in problems.items() if any(map(is_subnet_missing, texts))}
+    lacking = {key for key, texts in problems.items() if any(map(SubnetMissing.occurs_in, texts))}
     found: set[ResourceId] = set()
     for group in {config.resources[key].group for key in lacking}:
         members = list(config.resources_of(group))

@@ -14,7 +14,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.failures import NO_INTERFACE_IN_SUBNET, NOT_IN_SUBNET
+from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet, PrefixCoversNode
 from clussvc.system.net import rtnetlink
 from clussvc.system.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.system.net.rtnetlink import Address, Link, Route
@@ -106,13 +106,7 @@ def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: in
     if typed == address.max_prefixlen:
         choice = replace(choice, prefix=typed) if choice else _place_host_prefix(typed, named, links, route)
     if choice is None and not named:
-        raise ClusterError(
-            "no-interface",
-            f"no network interface of this node {NO_INTERFACE_IN_SUBNET} {address}:"
-            " give the node an address there, or run the group on nodes that have one. Name the interface in the"
-            " property Network only if that subnet is on its segment and no node has an address in it. If a router or a"
-            f" load balancer delivers the address, use the prefix length {address.max_prefixlen}",
-        )
+        raise ClusterError("no-interface", NoInterfaceInSubnet(address=str(address), host_prefix=address.max_prefixlen))
     if choice is None:
         choice = InterfaceChoice(link=named[0], prefix=typed, in_subnet=False)
     if not choice.link.works:
@@ -153,9 +147,12 @@ def check_peers_stay_reachable(
         except ValueError:
             continue
         if peer in subnet and not any(peer in each for each in narrower):
-            raise ClusterError(
-                "prefix-covers-node",
-                f"{address}/{choice.prefix} on {choice.link.name} would cut this node off from {name} ({peer}), because"
-                f" {NOT_IN_SUBNET} {subnet}. Run the group on nodes in that subnet, or choose an address"
-                " in a subnet in which no node has an address",
+            problem = PrefixCoversNode(
+                address=str(address),
+                prefix=choice.prefix,
+                interface=choice.link.name,
+                peer=name,
+                peer_address=str(peer),
+                subnet=str(subnet),
             )
+            raise ClusterError("prefix-covers-node", problem)

@@ -125,7 +125,7 @@ def withdraw_controllers() -> None:
 
 
 def _not_enforced(controller: str, reason: str) -> str:
-    return f"the {controller} limit cannot be enforced on this node: {reason}"
+    return f"the {controller} limit cannot be enforced: {reason}"
 
 
 def _limit_memory(group: Path, limit_bytes: int) -> None:

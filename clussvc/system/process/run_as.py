@@ -104,7 +104,7 @@ def _account(user: str | int) -> pwd.struct_passwd:
     except (KeyError, OverflowError):
         if str(user).isdecimal() and int(user) <= _ID_MAX:
             return pwd.struct_passwd((str(user), "x", int(user), int(user), _NO_ACCOUNT, "/", ""))
-        raise ClusterError("user-not-found", f"there is no user {user!r} on this node") from None
+        raise ClusterError("user-not-found", f"there is no user {user!r}") from None
 
 
 def _gid(group: str | int) -> int:
@@ -113,7 +113,7 @@ def _gid(group: str | int) -> int:
     try:
         return grp.getgrnam(str(group)).gr_gid
     except KeyError:
-        raise ClusterError("user-not-found", f"there is no user group {group!r} on this node") from None
+        raise ClusterError("user-not-found", f"there is no user group {group!r}") from None
 
 
 def _limit(name: str, value: int | str) -> str:
@@ -127,7 +127,7 @@ def _limit(name: str, value: int | str) -> str:
     if more and not _may_raise_limits():
         raise ClusterError(
             "not-permitted",
-            f"the limit {name} cannot be {value} on this node: the hard limit of the cluster service is {hard}",
+            f"the limit {name} cannot be {value}: the hard limit of the cluster service is {hard}",
         )
     return f"--{name}={'unlimited' if number == resource.RLIM_INFINITY else number}"
 

@@ -65,7 +65,7 @@ def run(argv: Sequence[str]) -> tuple[int, str]:
     try:
         return run_tool(argv, COMMAND_TIMEOUT_S)
     except FileNotFoundError as error:
-        raise ClusterError("program-not-found", f"there is no program {argv[0]} on this node") from error
+        raise ClusterError("program-not-found", f"there is no program {argv[0]}") from error
 
 
 def _must(*argv: str) -> str:

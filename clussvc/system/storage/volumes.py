@@ -32,7 +32,7 @@ def _run(argv: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
         return run_tool(argv, COMMAND_TIMEOUT_S, stdin=stdin, variables={"LVM_SUPPRESS_FD_WARNINGS": "1"})
     except FileNotFoundError as error:
         package = package_hint({"cryptsetup": "cryptsetup-bin", "dmsetup": "dmsetup"}.get(argv[0], "lvm2"))
-        raise ClusterError("program-not-found", f"there is no {argv[0]} on this node: install {package}") from error
+        raise ClusterError("program-not-found", f"there is no {argv[0]}: install {package}") from error
 
 
 # --- LVM --------------------------------------------------------------------------------------------------------------

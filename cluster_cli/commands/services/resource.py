@@ -8,12 +8,12 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
+from clussvc.api.support.row_facts import with_text_facts
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.failures import cause_of
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.dependency_expression import parse_expression
-from clussvc.model.resources.failures import FAILS_ALONE, root_cause
-from clussvc.model.sentences.details import fails_alone
 from clussvc.model.win32 import Win32
 from clussvc.plugin.commands import outcomes, secret_values
 from clussvc.plugin.commands.declaration import argument, change, flag, option, query
@@ -71,9 +71,9 @@ def status(
         session.note(f"Disabled: {', '.join(disabled)}.")
     for one in (row for shown in rows for row in shown["instances"] or (shown,)):
         if one["state"] == "Failed" and one["detail"]:
-            session.note(f"Resource '{one['name']}' failed on {one['node']}: {root_cause(one['detail'])}.")
-            if fails_alone(one["detail"]):
-                session.note(f"Resource '{one['name']}' stays failed: {FAILS_ALONE}.")
+            session.note(
+                f"Resource '{one['name']}' failed on {one['node']}: {cause_of(with_text_facts(one)['detail'])}."
+            )
         if failure := one.get("reload_failure"):
             session.note(f"Resource '{one['name']}' {failure}.")
         for warning in one.get("warnings", ()):

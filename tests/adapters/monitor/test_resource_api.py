@@ -217,8 +217,8 @@ def test_a_program_sees_a_host_name_of_its_own(driver: Driver, tmp_path: Path) -
 @pytest.mark.parametrize(
     ("how", "trouble"),
     [
-        ("user='nosuchuser'", "there is no user 'nosuchuser' on this node"),
-        ("group='nosuchgroup'", "there is no user group 'nosuchgroup' on this node"),
+        ("user='nosuchuser'", "there is no user 'nosuchuser'"),
+        ("group='nosuchgroup'", "there is no user group 'nosuchgroup'"),
         ("limits={'files': 1}", "there is no limit 'files'; there are nofile, nproc, memlock, core, stack"),
         ("limits={'nofile': 'many'}", "the limit nofile is 'many'; give a number, or 'unlimited'"),
     ],

@@ -80,7 +80,7 @@ def test_ready_requires_the_script_and_fingerprints_it(tmp_path) -> None:
 
     gone = {"ScriptFilepath": str(tmp_path / "gone.py")}
     (problem,) = call_ready(SCRIPT, gone).problems
-    assert "cannot be read on this node" in problem
+    assert "cannot be read" in problem
     assert () == call_check(SCRIPT, gone)
 
 
@@ -118,12 +118,8 @@ def test_an_unrelated_method_of_a_type_is_not_called() -> None:
 
 def test_built_in_types_report_missing_prerequisites() -> None:
     """A program that may be on the group's disk is not reported."""
-    assert ("there is no program nosuchprogram on this node",) == ready(
-        "Generic Application", CommandLine="nosuchprogram -x"
-    )
-    assert ("there is no program /usr/bin/nosuch on this node",) == ready(
-        "Generic Application", CommandLine="/usr/bin/nosuch"
-    )
+    assert ("there is no program nosuchprogram",) == ready("Generic Application", CommandLine="nosuchprogram -x")
+    assert ("there is no program /usr/bin/nosuch",) == ready("Generic Application", CommandLine="/usr/bin/nosuch")
     assert () == ready("Generic Application", CommandLine="sh -c true")
     assert () == ready("Generic Application", CommandLine="/srv/disk/bin/server")
     (problem,) = ready("IP Address", Address="127.0.0.9", SubnetMask="8", Network="nosuch0")
@@ -138,12 +134,12 @@ def test_missing_checks_users_groups_files_and_ports() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         holder = f"{Path('/proc/self/comm').read_text().strip()} (pid {os.getpid()})"
-        assert (f"port {port} is taken on this node by {holder}",) == missing(ports=[port])
-        assert (f"port {port} is taken on this node by {holder}",) == missing(ports=[port], address="127.0.0.1")
+        assert (f"port {port} is taken by {holder}",) == missing(ports=[port])
+        assert (f"port {port} is taken by {holder}",) == missing(ports=[port], address="127.0.0.1")
         assert () == missing(ports=[port], address="192.0.2.1")
     assert () == missing(ports=[port], users=["root"], groups=["root"], files=["/etc/passwd", "/srv/nosuch"])
     assert (
-        "there is no file /etc/nosuch on this node",
-        "there is no user nosuch on this node",
-        "there is no user group nosuch on this node",
+        "there is no file /etc/nosuch",
+        "there is no user nosuch",
+        "there is no user group nosuch",
     ) == missing(users=["nosuch"], groups=["nosuch"], files=["/etc/nosuch"])

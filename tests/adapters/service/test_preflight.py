@@ -35,14 +35,14 @@ def examined(provider=None, node=2, **values):
 
 @pytest.mark.parametrize("provider", [None, DISK])
 def test_a_missing_program_is_found_outside_the_system_directories(provider):
-    assert examined(provider, CommandLine="/opt/shop/app") == (["there is no program /opt/shop/app on this node"], [])
+    assert examined(provider, CommandLine="/opt/shop/app") == (["there is no program /opt/shop/app"], [])
 
 
 @pytest.mark.parametrize("provider", [DISK, UNIT])
 def test_a_path_that_may_come_with_the_group_is_examined_only_on_its_owner(provider):
     assert examined(provider, CommandLine="/srv/data/app") == ([], ["/srv/data/app"])
     assert examined(provider, 1, CommandLine="/srv/data/app") == (
-        ["there is no program /srv/data/app on this node"],
+        ["there is no program /srv/data/app"],
         [],
     )
 
@@ -60,10 +60,8 @@ def test_directories_and_permissions(tmp_path):
     program = tmp_path / "app"
     program.write_text("#!/bin/sh\n")
 
-    assert examined(CommandLine="true", CurrentDirectory="/opt/shop")[0] == [
-        "there is no directory /opt/shop on this node"
-    ]
-    assert examined(CommandLine=str(program))[0] == [f"the program {program} is not executable on this node"]
+    assert examined(CommandLine="true", CurrentDirectory="/opt/shop")[0] == ["there is no directory /opt/shop"]
+    assert examined(CommandLine=str(program))[0] == [f"the program {program} is not executable"]
     program.chmod(0o700)
     assert "the user nobody lacks the permission x" in examined(CommandLine=str(program), User="nobody")[0][0]
 
@@ -80,7 +78,7 @@ def test_directories_and_permissions(tmp_path):
 def test_the_script_of_an_interpreter_must_exist(tmp_path, line):
     values = {"CommandLine": line.format(tmp_path), "CurrentDirectory": str(tmp_path)}
 
-    assert examined(**values) == ([f"there is no file {tmp_path}/app.py on this node"], [])
+    assert examined(**values) == ([f"there is no file {tmp_path}/app.py"], [])
     (tmp_path / "app.py").touch()
     assert examined(**values) == ([], [])
 
@@ -103,8 +101,6 @@ def test_the_scripts_of_checks_and_scheduled_tasks_must_exist():
     task = {"CommandLine": "sh job.sh", "CurrentDirectory": "/opt/shop", "Schedule": "* * * * *"}
     reply = answer({"ask": "drill", "resources": [["Scheduled Task", task | {ABSENT_PATHS: []}, False]]})
 
-    assert "there is no file /opt/shop/job.sh on this node" in reply["found"][0][0]
-    assert "there is no directory /opt/shop on this node" in reply["found"][0][0]
-    assert examined(CommandLine="true", LivenessCheck="sh /opt/ok.sh")[0] == [
-        "there is no file /opt/ok.sh on this node"
-    ]
+    assert "there is no file /opt/shop/job.sh" in reply["found"][0][0]
+    assert "there is no directory /opt/shop" in reply["found"][0][0]
+    assert examined(CommandLine="true", LivenessCheck="sh /opt/ok.sh")[0] == ["there is no file /opt/ok.sh"]

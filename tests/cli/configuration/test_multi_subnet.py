@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 from click.testing import CliRunner
 
+from clussvc.model.facts.resources.details import IdleAlternative
+from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet
 from clussvc.model.states import ResourceState
-from clussvc.state.resources.alternatives import IDLE_DETAIL
 from cluster_cli.main import main
 from tests.cli.configuration.test_restore import cluster
 
@@ -63,7 +64,7 @@ def test_correct_dependencies_need_no_confirmation(routed):
 
 def test_validation_names_the_wrong_dependency(routed):
     routed("res N '/setdependency:[W IP 1] and [W IP 2]' /yes")
-    problem = "no network interface of this node has an address in the subnet of 10.77.2.50"
+    problem = NoInterfaceInSubnet(address="10.77.2.50", host_prefix=32)
     routed.access.replies["NODE1"] = {"problems": {"W IP 2": [problem]}}
     output = " ".join(routed("validate W", status=13).split())
     assert "[W IP 1] or [W IP 2]" in output and "dependency of N" in output and "/removeowner" not in output
@@ -76,7 +77,7 @@ def test_a_mistyped_address_is_pointed_out(routed):
 
 def test_status_lists_only_the_address_of_the_owner(routed):
     config, idle = routed.access.config(), routed.resource("W IP 2")
-    idle = replace(idle, state=ResourceState.OFFLINE, detail=IDLE_DETAIL)
+    idle = replace(idle, state=ResourceState.OFFLINE, detail=IdleAlternative())
     routed.access._config = replace(config, resources={**config.resources, idle.id: idle})
     output = CliRunner(env={"CLUSSVC_SOCKET": routed.socket}).invoke(main, ["status"]).output
     assert "10.77.1.50" in output and "10.77.2.50" not in output

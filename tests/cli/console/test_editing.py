@@ -8,8 +8,9 @@ import shlex
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
+from clussvc.model.facts.resources.details import RestartPending
 from clussvc.model.ids import NodeId
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.state.updates import SetResourceWarning
 from tests.lab import browser
 from tests.lab.browser import choose, confirm, expect_text, open_page, press, save
@@ -231,7 +232,7 @@ def test_actions_follow_the_role(context, console):
 
 def test_a_changed_address_is_shown_as_pending_beside_the_one_in_use(console, page):
     console.command("res", "APP IP", "/priv", "Address=10.0.0.51")
-    address, text = console.access.config().resource_named("APP IP").id, f"{RESTART_PENDING_PREFIX}Address"
+    address, text = console.access.config().resource_named("APP IP").id, RestartPending(properties=("Address",))
     console.access.execute(SetResourceWarning(resource=address, node=NodeId(1), key=RESTART_PENDING_KEY, text=text))
     open_page(page, "Groups")
     expect_text(page, "10.0.0.50, 10.0.0.51 (pending)")

@@ -84,7 +84,7 @@ def lose_interface(cluster):
 
 
 def lack_program(cluster):
-    reason = "there is no program nginx on this node"
+    reason = "there is no program nginx"
     cluster.apply(updates.ReportUnready(node=2, resources={"SITE": reason}))
     cluster.access.replies["NODE2"] = {"problems": {"SITE": [reason]}}
 

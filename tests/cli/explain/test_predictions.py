@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import re
 
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.model.ids import NodeId
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.service.queries.node_query import NodeQueries
 from clussvc.state.updates import ReportUnready, SetResourceWarning
 from tests.cli.configuration.linux_style import linux_style
@@ -14,7 +16,7 @@ from tests.cli.risks.test_confirmations import run, running
 
 __all__ = ["cluster", "running"]
 
-MISSING = {"problems": {"APP": ["there is no program serve on this node"]}}
+MISSING = {"problems": {"APP": ["there is no program serve"]}}
 
 
 def report_unready(cluster, *nodes):
@@ -52,18 +54,18 @@ def test_a_restart_is_checked_on_the_owner(running):
             (each["text"], each["risky"]) for each in run(running, "res APP /restart /whatif")["impact"]["warnings"]
         ]
 
-    running.access.replies = {"NODE1": {"problems": {"APP": ["port 80 is taken on this node"]}}}
+    running.access.replies = {"NODE1": {"problems": {"APP": [InUse(problem="port 80 is taken")]}}}
     assert warnings() == [], "the resource holds its own port"
     running.access.replies = {"NODE1": MISSING}
-    assert warnings() == [("APP may not start again on NODE1: there is no program serve on NODE1.", False)]
+    assert warnings() == [("APP may not start again on NODE1: there is no program serve.", False)]
     running.access.replies["NODE2"] = MISSING
-    assert warnings() == [("APP would probably not start again on NODE1: there is no program serve on NODE1.", True)]
+    assert warnings() == [("APP would probably not start again on NODE1: there is no program serve.", True)]
     for line in ("resource restart APP", "group restart WEB"):
         assert "would probably not start again" in linux_style(running, line, status=7)
 
 
 def test_status_does_not_advise_a_restart_that_other_nodes_know_to_fail(running):
-    text, app = f"{RESTART_PENDING_PREFIX}CommandLine", running.resource("APP").id
+    text, app = RestartPending(properties=("CommandLine",)), running.resource("APP").id
     running.access.execute(SetResourceWarning(resource=app, node=NodeId(1), key=RESTART_PENDING_KEY, text=text))
     assert "A restart may fail" not in running("/health")
     report_unready(running, 2)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.facts.replicas.statuses import NotStreaming
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.state.updates import ReportReplicaStatus
 from tests.cli.next_steps.user import APP, covers
@@ -91,7 +92,7 @@ def test_a_lost_primary_without_a_replica_in_sync(user, database):
 def test_a_changed_address(user):
     user.run("cluster resource set '{app} IP' Address=10.0.0.51 --force")
     user.run("cluster resource set '{app} Replica' LeaderAddress=10.0.0.52 --force")
-    user.access.warn(f"{APP} IP", RESTART_PENDING_KEY, f"{RESTART_PENDING_PREFIX}Address")
+    user.access.warn(f"{APP} IP", RESTART_PENDING_KEY, RestartPending(properties=("Address",)))
     user.fix("primary-address-mismatch")
     user.fix("primary-address-pending")
 

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import PropertyInfo
 from clussvc.plugin.commands.output.health import problem_lines
@@ -230,7 +231,7 @@ def test_a_rejected_reload(user):
 @pytest.mark.parametrize(("settings", "name"), [("", SERVER), ("GroupType=Parallel", f"{SERVER}#2")])
 def test_a_pending_restart(user, settings, name):
     user.create(settings)
-    user.access.warn(name, RESTART_PENDING_KEY, f"{RESTART_PENDING_PREFIX}CommandLine")
+    user.access.warn(name, RESTART_PENDING_KEY, RestartPending(properties=("CommandLine",)))
     user.fix("restart-pending")
 
 

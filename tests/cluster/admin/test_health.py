@@ -18,7 +18,7 @@ def test_status_names_the_cause_and_knows_what_it_cannot_know(cluster):
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen(second.enter(sys.executable, "-c", SQUATTER), **pipes) as squatter:
         squatter.stdout.readline()
-        assert "port 80 is taken on NODE2 by python" in cluster.command("explain", GROUP, "/node:NODE2")
+        assert "port 80 is taken by python" in cluster.command("explain", GROUP, "/node:NODE2")
         # Pause both before the move, or the group could fail over to one of them.
         for name in ("NODE1", "NODE3"):
             cluster.command("node", name, "/pause")
@@ -26,7 +26,7 @@ def test_status_names_the_cause_and_knows_what_it_cannot_know(cluster):
         eventually(
             lambda: "failed to start 4 times on NODE2" in cluster.command("explain", GROUP, on=third), "it fails"
         )
-        assert "Cause: port 80 is taken on NODE2 by python" in run_cli(third.socket, ("/health",)).stdout
+        assert "Cause: port 80 is taken by python" in run_cli(third.socket, ("/health",)).stdout
         assert "NODE2 passed all checks" not in run_cli(first.socket, ("validate", GROUP)).stdout
     cluster.command("group", GROUP, "/online", "/wait:60")
     for name in ("NODE1", "NODE3"):

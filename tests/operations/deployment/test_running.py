@@ -8,7 +8,8 @@ import pytest
 from clussvc import api
 from clussvc.api.support.arguments import assigned
 from clussvc.model.facts.replicas.statuses import IsPrimary, SettingsPending
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.win32 import Win32
 from clussvc.state.result import with_resources
@@ -88,7 +89,7 @@ def test_the_pending_change_of_a_resource_that_is_not_deployed_stays_pending():
 
 def test_without_replaced_values_the_last_revision_has_the_running_values_or_the_deployment_is_refused():
     world = Deployed(single())
-    warn(world, "App", RESTART_PENDING_KEY, RESTART_PENDING_PREFIX + "CommandLine")
+    warn(world, "App", RESTART_PENDING_KEY, RestartPending(properties=("CommandLine",)))
     assert "cluster resource restart App" in refusal(world, deploy("/v1")).message
 
     store(world, "/v2")

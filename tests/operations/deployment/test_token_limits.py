@@ -4,7 +4,8 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from tests.operations.deployment.test_prune import group, prune
 from tests.operations.deployment.test_running import store
 from tests.operations.deployment.test_tokens import Pipeline, app, changed, shop
@@ -35,6 +36,6 @@ def test_a_token_rolls_out_a_stored_release():
 def test_a_token_cannot_discard_a_pending_change_of_user_by_a_revert():
     world = Pipeline()
     world.send(api.resource.set_private("Proxy", [assigned("User", "nobody")], []))
-    warn(world, "Proxy", RESTART_PENDING_KEY, RESTART_PENDING_PREFIX + "User")
+    warn(world, "Proxy", RESTART_PENDING_KEY, RestartPending(properties=("User",)))
 
     assert "restart" in world.denied(api.deployment.apply(changed("Proxy", CommandLine="/bad")))

@@ -17,6 +17,8 @@ from clussvc.api.requests import QueryType, declaration_of, plain
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.signatures import argument_types
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ExceptionRaised, ProcessExited, ScriptFailed, WithOutput
+from clussvc.model.facts.resources.details import StartFailed
 from clussvc.model.operations import Failure, Lock, Operation, Progress
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.security.api_tokens import hash_of
@@ -71,7 +73,10 @@ class Nodes(Releases):
         node = self.config().nodes[self.config().groups[resource.group].owned]
         error = marker(name, "output", "deployment")
         failure = updates.ResourceFailure(
-            resource=resource.id, detail=f"online failed: online of the script failed: RuntimeError: {error}"
+            resource=resource.id,
+            detail=StartFailed(
+                failure=ScriptFailed(function="online", error=ExceptionRaised(exception="RuntimeError", message=error))
+            ),
         )
         self._must(updates.ReportStates(node=node.id, incarnation=node.incarnation, lines=(), failures=(failure,)))
         self._runs[resource.id] = resource.effective_private.get("CommandLine")
@@ -106,7 +111,7 @@ class Nodes(Releases):
 
 
 def quoting(name, place):
-    return f"process 7 (/app) ended with exit status 3: {marker(name, 'output', place)}"
+    return WithOutput(error=ProcessExited(pid=7, program="/app", status=3), output=marker(name, "output", place))
 
 
 class World(Pipeline):

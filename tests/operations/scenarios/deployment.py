@@ -4,7 +4,8 @@ from dataclasses import replace
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.states import ResourceState
 from clussvc.state.farm_state import farms
 from clussvc.state.updates import ReportStates, ResourceFailure, SetResourceWarning
@@ -92,7 +93,7 @@ class Releases(FakeAccess):
     def _report_pending(self, resource, is_pending):
         if is_pending != (RESTART_PENDING_KEY in resource.warnings):
             node = self.config().groups[resource.group].owned
-            text = RESTART_PENDING_PREFIX + "CommandLine" if is_pending else ""
+            text = RestartPending(properties=("CommandLine",)) if is_pending else ""
             self._must(SetResourceWarning(resource=resource.id, node=node, key=RESTART_PENDING_KEY, text=text))
 
     def inquire(self, question, nodes=()):

@@ -2,7 +2,8 @@
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.model.facts.resources.details import RestartPending
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY
 from clussvc.model.resources.data.data_risks import MOVE_LOSES_DATA
 from clussvc.state.updates import Batch, RestartResources, SetResourceWarning
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess
@@ -93,7 +94,7 @@ class JointFarm(ParallelGroup):
     def __init__(self):
         Scenario.__init__(self, prepared_access(create_farm))
         self.send(api.resource.set_private("FARM", [assigned("OperationMode", "igmp")], []))
-        config, text = self.access.config(), f"{RESTART_PENDING_PREFIX}OperationMode"
+        config, text = self.access.config(), RestartPending(properties=("OperationMode",))
         for host in (resource for resource in config.resources.values() if resource.instance_of is not None):
             node = config.groups[host.group].owned
             self.access.execute(SetResourceWarning(resource=host.id, node=node, key=RESTART_PENDING_KEY, text=text))

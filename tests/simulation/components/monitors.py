@@ -14,6 +14,8 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from clussvc.groups.resources.monitor_session import ResourcesReleased
+from clussvc.model.facts.resources.details import StopFailed
+from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -471,7 +473,7 @@ class SimMonitor:
             if not started:
                 self._broken.add(resource)
             state = ResourceState.ONLINE if started else ResourceState.FAILED
-            failure = "this node is not in the subnet" if foreign else "it would not start"
+            failure = NoInterfaceInSubnet(address="192.0.2.1", host_prefix=32) if foreign else "it would not start"
             detail = environment.behaviour.online_detail.get(resource, "") if started else failure
             self._report(ResourceReported(resource=resource, epoch=command.epoch, state=state, detail=detail))
 
@@ -515,7 +517,7 @@ class SimMonitor:
             del self.busy[resource]
             if resource in behaviour.unkillable:
                 self._broken.add(resource)
-                state, detail = ResourceState.FAILED, "it could not be terminated"
+                state, detail = ResourceState.FAILED, StopFailed(failure="it would not stop")
             else:
                 state, detail = ResourceState.OFFLINE, ""
                 self.running.pop(resource, None)

@@ -4,8 +4,8 @@ import pytest
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.prediction import Loss, expected_outages
+from clussvc.model.facts.resources.details import Started
 from clussvc.model.objects.groups import Group
-from clussvc.model.resources.starts import NOT_SUSPENDABLE
 from clussvc.model.settings import auto_timing
 from clussvc.state.apply import groups as group_rules
 from clussvc.state.updates import (
@@ -96,7 +96,7 @@ def test_nobody_waits_for_an_owner_that_turns_out_to_be_gone(world, proof):
 
 
 def test_a_group_that_would_restart_anyway_does_not_wait(world):
-    world.behaviour.online_detail["slow-r0"] = NOT_SUSPENDABLE
+    world.behaviour.online_detail["slow-r0"] = Started(is_suspendable=False, proves_readiness=True)
     group = start_group(world, "slow", 5_000)
 
     assert assert_predicts_the_crash(world, group)[group] < 6_500

@@ -157,7 +157,7 @@ def test_validation_finds_a_taken_and_a_blocked_port(cluster):
         squatter.stdin.write(b"\n")
     lab[3].run("nft", "delete table inet t")
 
-    assert f"the probe port {PORT} is taken on NODE2 by python" in report
+    assert f"the probe port {PORT} is taken by python" in report
     assert f"nftables blocks TCP port {PORT} (probe port of IP)" in report
     assert "taken on NODE1" not in report
 

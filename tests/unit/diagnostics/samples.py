@@ -8,6 +8,8 @@ from typing import Any
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.status.report import cluster_report
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.causes import ExceptionRaised, ScriptFailed
+from clussvc.model.facts.resources.details import StartFailed
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView
@@ -28,7 +30,12 @@ MEMBER = LiveView(
     index=1,
 )
 ISOLATED = replace(MEMBER, phase=NodePhase.ASKING, holds_quorum=False, quorum_lease_ms=0, votes_held=1)
-PORT_TAKEN = "online failed: online of the script failed: RuntimeError: port 80 is taken by nginx (pid 812)"
+PORT_TAKEN = StartFailed(
+    failure=ScriptFailed(
+        function="online",
+        error=ExceptionRaised(exception="RuntimeError", message="port 80 is taken by nginx (pid 812)"),
+    )
+)
 
 
 def healthy() -> Config:

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.groups.progress import Operation, Stage, of_all, of_group, of_node, of_quorum, of_resource
+from clussvc.model.facts.resources.details import RestartDue, StartFailed
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.objects.groups import FailoverRequest, Move
 from clussvc.model.resources.failures import NodeFailure
@@ -178,8 +179,8 @@ def test_combined_stage_is_pending_while_any_operation_is_pending():
     assert [of_all(found), of_all(found[:1]), of_all([])] == [PENDING, FAILED, DONE]
 
 
-CAUSE = "online failed: no licence"
-PAUSED = f"it failed and is about to be restarted: {CAUSE}"
+CAUSE = StartFailed(failure="no licence")
+PAUSED = RestartDue(failure=CAUSE)
 
 
 def failed_on(*nodes, count=4, recovered=False):

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.groups.promotion import owner_obstacle
+from clussvc.model.facts.resources.details import StartFailed
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.clone_state import promotion_attribute
 from clussvc.model.resources.failures import NodeFailure
@@ -77,7 +78,7 @@ def test_only_a_failed_promotion_yields_to_a_higher_score():
     world.settle()
     assert 1 == world.config.groups["MAIN"].owned
 
-    failure = NodeFailure(node=1, detail="online failed: NODE3 is ahead", first_ms=0, last_ms=0)
+    failure = NodeFailure(node=1, detail=StartFailed(failure="NODE3 is ahead"), first_ms=0, last_ms=0)
     world.config = with_resources(world.config, [replace(world.config.resources["LEAD"], failures=(failure,))])
     world.settle()
 

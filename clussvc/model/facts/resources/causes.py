@@ -101,6 +101,19 @@ class ScriptFailed(Fact, code="script-failed"):
         return f"{self.function} of the script failed: {self.error}"
 
 
+class ScriptReturned(Fact, code="script-returned"):
+    """A function of a resource script has returned a value that means failure."""
+
+    function: str
+    value: Output
+    """The value as Python prints it."""
+    is_run_result: bool = False
+
+    def wording(self) -> str:
+        hint = ", so return its status" if self.is_run_result else ""
+        return f"{self.function} of the script returned {self.value}; success is True, 0 or None{hint}"
+
+
 class CallTimedOut(Fact, code="call-timed-out"):
     """An entry point of the resource type did not return within its timeout."""
 
@@ -154,7 +167,7 @@ class UnexpectedStatus(Fact, code="unexpected-http-status"):
 
     def wording(self) -> str:
         advice = "; it may need a Host in CheckHeaders" if self.may_need_host else ""
-        return f"{self.target} returned HTTP status {self.status}{advice}"
+        return f"{self.target} responded with HTTP status {self.status}{advice}"
 
 
 class CheckFailed(Fact, code="program-check-failed"):

@@ -55,6 +55,16 @@ class StaysFailed(FailureDetail, code="stays-failed"):
         return f"{self.failure} ({self.decision})" if self.failure else str(self.decision)
 
 
+class FailedElsewhere(Fact, code="last-failed-elsewhere"):
+    """The resource keeps failing, and has yet to be tried on its present owner."""
+
+    node: str
+    cause: Text
+
+    def wording(self) -> str:
+        return f"it last failed on {self.node}: {self.cause}"
+
+
 class Waiting(Fact, code="start-waiting"):
     """The resource is starting, and waits for something. It has not failed."""
 
@@ -106,3 +116,12 @@ class RestartPending(Fact, code="restart-pending"):
 
     def wording(self) -> str:
         return f"a restart is needed to apply {', '.join(self.properties)}"
+
+
+class NotReady(Fact, code="program-not-ready"):
+    """A running program fails its ReadinessCheck, so it gets no new clients."""
+
+    error: Output
+
+    def wording(self) -> str:
+        return f"it is not ready: {self.error}"

@@ -53,6 +53,11 @@ class InUse(Fact, code="in-use"):
         return str(self.problem)
 
 
+def with_remedy(problem: str, remedy: str) -> str:
+    """Append a remedy, which begins with its punctuation, and keep what the problem says about use."""
+    return InUse(problem=problem + remedy) if isinstance(problem, InUse) else problem + remedy
+
+
 class Problems(Fact, code="readiness-problems"):
     """A readiness check has found several problems."""
 

@@ -16,8 +16,15 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import (
+    CheckFailed,
+    CheckNeverPassed,
+    CheckTimedOut,
+    CommandFailed,
+    UnexpectedStatus,
+)
+from clussvc.model.facts.resources.details import NotReady, PendingCheck
 from clussvc.model.resources.conditions import NOT_READY
-from clussvc.model.resources.failures import is_timeout
 from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK
 from clussvc.plugin.sdk.output_tail import with_output
@@ -74,7 +81,7 @@ class _ProgramCommand(Check):
         self.status = 0
         result = self.run(self.argv, self.timeout_ms)
         self.status = result.status
-        failure = f"{self.argv[0]} exited with status {result.status}"
+        failure = CommandFailed(program=self.argv[0], status=result.status)
         return with_output(failure, result.output, length_max=160) if result.status else ""
 
 
@@ -150,7 +157,7 @@ class ProgramChecks:
             threading.Thread(target=self._watch, args=(name, check, values, passed), name="check", daemon=True).start()
             if not self._await(name, passed, deadline_s):
                 self.stop()
-                problem = f"its {name} did not pass within {limit_s:g} s ({self._last_failure(name)})"
+                problem = CheckNeverPassed(check=name, limit_ms=round(limit_s * 1000), error=self._last_failure(name))
                 raise ClusterError("not-ready", with_output(problem, self._resource.last_output()))
         self._attempts.accept_requests()
 
@@ -185,7 +192,8 @@ class ProgramChecks:
             if now_s < report_s:
                 continue
             if now_s >= reword_s:
-                subject, reword_s = f"its {name} ({self._last_failure(name)})", now_s + REWORD_AFTER_S
+                subject = PendingCheck(check=name, error=self._last_failure(name))
+                reword_s = now_s + REWORD_AFTER_S
             self._resource.report_waiting(subject)
             report_s = now_s + REPORT_EVERY_S
         return True
@@ -202,12 +210,12 @@ class ProgramChecks:
             return min(max((time.monotonic() - began_s) / 20, shortest_s), longest_s)
 
         def judge(failure: str) -> str:
-            if failure and isinstance(check, HttpCheck) and check.status == 400 and "Host" not in headers_of(values):
-                failure += "; it may need a Host in CheckHeaders"
+            if isinstance(failure, UnexpectedStatus) and failure.status == 400 and "Host" not in headers_of(values):
+                failure = failure.with_fields(may_need_host=True)
             return self._without_refusal(check, failure) if name == LIVENESS_CHECK else failure
 
         for failure in self._attempts.repeat(check, self._stopping, interval_s, judge):
-            self._timed_out[name] = is_timeout(failure)
+            self._timed_out[name] = CheckTimedOut.occurs_in(failure)
             self._attempts.note(name, failure if passed.is_set() else "")
             if passed.is_set() or not failure:
                 self._attempts.report_serving(name, failure)
@@ -220,7 +228,7 @@ class ProgramChecks:
             self._last_failures[name] = failure
             failures += passed.is_set()
             if failures == failures_max:
-                report(f"its {name} failed{f' {failures} times' if failures > 1 else ''} ({failure})")
+                report(CheckFailed(check=name, attempts=failures, error=failure))
 
     def _without_refusal(self, check: Check, failure: str) -> str:
         if failure and _shows_life(check):
@@ -240,7 +248,7 @@ class ProgramChecks:
         update_warning(self._resource, f"redirect {name}", text if check.status in REDIRECTS else "")
 
     def _report_readiness(self, failure: str) -> None:
-        update_warning(self._resource, NOT_READY, failure and f"it is not ready: {failure}")
+        update_warning(self._resource, NOT_READY, failure and NotReady(error=failure))
 
     def _report_liveness(self, failure: str) -> None:
         self._failure = failure

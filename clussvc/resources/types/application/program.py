@@ -105,7 +105,7 @@ def _unwritable_files(values: Values, paths: Sequence[str]) -> Iterator[str]:
         if directory:
             yield (
                 f"the file {path} is below {USER_DIRECTORY}, but the user {user or 'root'} cannot write to "
-                f"{directory} on this node. Choose a directory of that user"
+                f"{directory}. Choose a directory of that user"
             )
 
 
@@ -127,7 +127,7 @@ def require_release(values: Values, argv: Sequence[str]) -> None:
     if not shutil.which(locate(values, argv[0]), path=search_path):
         needed.add(in_directory(values, argv[0]))
     if any(path.startswith(f"{directory}/") for path in needed - written):
-        problem = f"there is no directory {directory!r} on this node"
+        problem = f"there is no directory {directory!r}"
         raise ClusterError("folder-not-found", f"{problem}. Install the program there, or correct CurrentDirectory")
 
 

@@ -190,7 +190,7 @@ class Container(ServerType):
     def _missing_prerequisites(cls, values: Values, address: str) -> list[str]:
         problems = super()._missing_prerequisites(values, address)
         if "--runtime" not in str(values["Options"]) and not shutil.which(RUNTIME):
-            problems.append(f"there is no container runtime {RUNTIME} on this node: install the package {RUNTIME}")
+            problems.append(f"there is no container runtime {RUNTIME}: install the package {RUNTIME}")
         return problems
 
     @classmethod
@@ -460,4 +460,4 @@ def _uncovered_volume_message(target: str) -> str:
 
 
 def _no_image_message(values: Values) -> str:
-    return f"there is no image {values['Image']} on this node: install it with 'podman pull' or 'podman load'"
+    return f"there is no image {values['Image']}: install it with 'podman pull' or 'podman load'"

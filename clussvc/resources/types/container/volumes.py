@@ -131,7 +131,7 @@ def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: 
         if not volume.on_disk:
             raise ClusterError(
                 "folder-not-found",
-                f"Volumes: {volume.source} does not exist on this node. Create it, or give a path relative to the disk",
+                f"Volumes: {volume.source} does not exist. Create it, or give a path relative to the disk",
             )
     if not missing:
         return []

@@ -86,11 +86,9 @@ def acquire(
     resource.report_disk_protection(handles.is_protected)
     handles.multipath.watch(device)
     if not is_free(device):
-        raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(device)}")
+        raise ClusterError("disk-in-use", f"{disk} is already in use: {_use_of(device)}")
     if is_write_protected(device) and "ro" not in text_property(resource, "MountOptions").split(","):
-        raise ClusterError(
-            "disk-read-only", f"{disk} is write-protected on this node; set MountOptions=ro to mount it read-only"
-        )
+        raise ClusterError("disk-read-only", f"{disk} is write-protected; set MountOptions=ro to mount it read-only")
     found = recognise(device, run)
     if found.kind == ENCRYPTED:
         name = f"clussvc-{resource.id}"
@@ -118,7 +116,7 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
             handles.image_lock = file
             handles.is_protected = lock_protects(str(target))
             if others := [each for each in loop_devices.writers_of(disk) if each != device]:
-                raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(others[0])}")
+                raise ClusterError("disk-in-use", f"{disk} is already in use: {_use_of(others[0])}")
             record_step(file=disk, attachment=loop_devices.attachment(device))
             return device
     except OSError as error:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.model.suggestions import command
 from clussvc.plugin.types.base import Resource
 from clussvc.resources.types.mirror.values import DISK_TYPES
@@ -77,7 +78,7 @@ def obstacle(configured: str) -> str:
 def problem_with(point: str) -> str:
     """Return why nothing can be mounted at this directory now; empty if it can, or if it only has to be created."""
     if mount_at(point) is not None:
-        return f"something is already mounted at {point}: unmount it, or choose another directory"
+        return InUse(problem=f"something is already mounted at {point}: unmount it, or choose another directory")
     try:
         inside = sorted(entry.name for entry in GuardedPath(point).iterdir())
     except FileNotFoundError:

@@ -9,9 +9,10 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import CheckTimedOut
+from clussvc.model.facts.resources.sizes import fitted
 from clussvc.model.facts.serving import CheckFails
 from clussvc.model.resources.conditions import FAILED_ATTEMPT
-from clussvc.model.resources.failures import is_timeout
 from clussvc.plugin import masking
 from clussvc.plugin.sdk.sockets.check_socket import ANSWER_WITHIN_S, CheckSocket
 from clussvc.plugin.types.base import Resource
@@ -87,7 +88,7 @@ class Attempts:
         check: Check,
         stopping: threading.Event,
         interval_s: Callable[[], float],
-        judge: Callable[[str], str] = str,
+        judge: Callable[[str], str] = lambda failure: failure,
     ) -> Iterator[str]:
         """Yield the result of each attempt, as ``judge`` amends it. None is made or counted without the lease."""
         schedule = _Schedule(stopping)
@@ -150,9 +151,10 @@ class Attempts:
 
     def report_serving(self, name: str, failure: str) -> None:
         """Count the time from a failed attempt to the next successful one as downtime."""
-        problem = failure and CheckFails(check=name, failure=masking.head(failure, FAILURE_LENGTH_MAX))
+        problem = failure and CheckFails(check=name, failure=fitted(failure, FAILURE_LENGTH_MAX, masking.head))
         # An attempt that timed out was not served from its start on.
-        at_least_ms = round(1000 * (time.monotonic() - self._latest.began_s)) if is_timeout(failure) else 0
+        is_timeout = CheckTimedOut.occurs_in(failure)
+        at_least_ms = round(1000 * (time.monotonic() - self._latest.began_s)) if is_timeout else 0
         self._resource.report_serving(name, problem, at_least_ms=at_least_ms)
 
     def _may_check(self) -> bool:

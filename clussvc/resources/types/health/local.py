@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import CommandFailed, WithOutput
 from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.plugin import masking
 from clussvc.plugin.types.base import Resource
@@ -52,7 +53,8 @@ class CommandCheck(Check):
         if result.status == 0:
             return ""
         last_line = masking.head(masking.last_line(result.output), OUTPUT_CHARS_MAX)
-        return f"{self._argv[0]} exited with status {result.status}" + (f": {last_line}" if last_line else "")
+        failure = CommandFailed(program=self._argv[0], status=result.status)
+        return WithOutput(error=failure, output=last_line) if last_line else failure
 
 
 class ProcessCheck(Check):
@@ -114,13 +116,13 @@ class UnitCheck(Check):
             raise ValueError("give the name of a unit, such as haproxy or getty@tty1.service") from None
 
     def missing(self) -> Sequence[str]:
-        return () if SYSTEMD_DIRECTORY.is_dir() else ("systemd does not run on this node",)
+        return () if SYSTEMD_DIRECTORY.is_dir() else ("systemd does not run",)
 
     def attempt(self, resource: Resource) -> str:
         (unit,) = Systemctl(lambda argv, _: resource.run(argv, limit_ms=self.timeout_ms)).show([self._unit])
         if unit.is_active:
             return ""
-        return f"there is no unit {self._unit} on this node" if unit.load == "not-found" else unit.describe()
+        return f"there is no unit {self._unit}" if unit.load == "not-found" else unit.describe()
 
 
 class LinkCheck(Check):
@@ -134,5 +136,5 @@ class LinkCheck(Check):
     def attempt(self, resource: Resource) -> str:
         link = next((each for each in rtnetlink.links() if each.name == self.target), None)
         if link is None:
-            return f"there is no network interface {self.target} on this node"
+            return f"there is no network interface {self.target}"
         return "" if link.works else f"the link of {self.target} is down"

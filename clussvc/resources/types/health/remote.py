@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.failures import NO_RESPONSE
+from clussvc.model.facts.resources.causes import NoResponse, UnexpectedStatus
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.needs import missing
 from clussvc.resources.types.health.check import Check, Values
@@ -79,7 +79,7 @@ class TcpCheck(Check):
         return self._timed_out()
 
     def _timed_out(self) -> str:
-        return f"{self._name} {NO_RESPONSE} {self.timeout_ms} ms"
+        return NoResponse(target=self._name, limit_ms=self.timeout_ms)
 
     def _connect(self) -> str:
         try:
@@ -150,7 +150,7 @@ class HttpCheck(TcpCheck):
                 with client.getresponse() as response:
                     self.status = response.status
                     if response.status not in parse_statuses(str(self.values["ExpectStatus"])):
-                        return f"{self._name} responded with HTTP status {response.status}"
+                        return UnexpectedStatus(target=self._name, status=response.status)
                     if text and text.encode() not in response.read(BODY_BYTES_MAX):
                         return f"the response of {self._name} does not contain {text!r}"
             except http.client.HTTPException:

@@ -106,7 +106,7 @@ def _is_file(path: GuardedPath) -> bool:
 
 def missing_program(program: str) -> str:
     """Return the message for one of ``PACKAGES`` that is not installed."""
-    return f"there is no program {program} on this node: install {package_hint(PACKAGES[program])}"
+    return f"there is no program {program}: install {package_hint(PACKAGES[program])}"
 
 
 def own_principals(principals: Sequence[str], name: str) -> list[str]:

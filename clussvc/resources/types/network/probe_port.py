@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.type_info import PropertyInfo
@@ -134,11 +135,9 @@ def _bind(port: int, version: int, *, listen: bool = False) -> socket.socket:
             listener.close()
         if error.errno != errno.EADDRINUSE:
             raise ClusterError("port-in-use", f"the probe port {port} cannot be opened: {error.strerror}") from error
-        raise ClusterError(
-            "port-in-use",
-            f"the probe port {port} is taken on this node by {describe_listener(port) or 'another program'}: "
-            "stop that program, or set another ProbePort",
-        ) from error
+        user = describe_listener(port) or "another program"
+        problem = f"the probe port {port} is taken by {user}: stop that program, or set another ProbePort"
+        raise ClusterError("port-in-use", InUse(problem=problem)) from error
     return listener
 
 

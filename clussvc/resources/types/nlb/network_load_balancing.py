@@ -27,7 +27,7 @@ from ipaddress import ip_address
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import DRAINED_CHECKPOINT, PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import DWORD_MAX, ExclusiveClaim, PropertyKind
 from clussvc.model.resources.traits import Capability
@@ -394,7 +394,7 @@ class NetworkLoadBalancing(ResourceType):
         drain = self._query("drain", planned=self.resource.reason.is_planned)
         limit_s = float(drain.get("limit_s", 0))
         if limit_s and not self._await_drained(limit_s - drain.get("spent_s", 0)):
-            self.resource.report_progress(DRAINED_CHECKPOINT)
+            self.resource.report_drained()
             self._await_drained(SERVER_STOP_NOTICE_S, while_servers_stop=True)
 
     def _await_drained(self, limit_s: float, *, while_servers_stop: bool = False) -> bool:
@@ -409,7 +409,7 @@ class NetworkLoadBalancing(ResourceType):
                 deadline_s = now_s + limit_s
             if now_s >= reported_s + PROGRESS_INTERVAL_S:
                 reported_s = now_s
-                self.resource.report_progress(round(now_s / PROGRESS_INTERVAL_S) % DRAINED_CHECKPOINT)
+                self.resource.report_progress(round(now_s / PROGRESS_INTERVAL_S))
             time.sleep(DRAIN_POLL_S)
         return False
 

@@ -223,7 +223,7 @@ class OcfAgent(ResourceType):
             raise
         if result.status not in ocf.CANNOT_RUN:
             return ()
-        return (f"the agent {agent} cannot run its service on this node: it returned {describe_result(result)}",)
+        return (f"the agent {agent} cannot run its service: it returned {describe_result(result)}",)
 
     def check_again(self) -> None:
         """Check only against the metadata. The agent's start validates the rest."""

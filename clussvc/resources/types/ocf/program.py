@@ -74,7 +74,7 @@ class Agent:
         if not self.is_installed():
             raise ClusterError(
                 "agent-not-installed",
-                f"the agent {self} is not installed on this node: there is no program {self.path}. The agents of the"
+                f"the agent {self} is not installed: there is no program {self.path}. The agents of the"
                 f" distribution are in its package {package_hint('resource-agents')}",
             )
         stat = self.path.stat()

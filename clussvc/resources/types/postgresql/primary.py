@@ -24,6 +24,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, TypeVar
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
@@ -505,7 +506,7 @@ class PostgreSQLPrimary(ResourceType):
         self.resource.unwatch_fd(self._pidfd)
         if self._sync is not None:
             self._sync.stop()
-        self.resource.failed("the database server has exited")
+        self.resource.failed(ServerExited(error="the database server has exited"))
 
     def _on_deposed(self, reason: str) -> None:
         """Kill the server, because the replicated log allows another replica to be promoted."""

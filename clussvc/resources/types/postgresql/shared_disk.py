@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity
@@ -226,7 +227,7 @@ class PostgreSQL(ResourceType):
             self.resource.report_event(f"{name} named a file outside the group's disks; {path} is used instead")
         self.resource.properties["Version"] = data.version_of(directory)
         if (wal := directory / "pg_wal").is_symlink() and not wal.exists():
-            problem = f"the WAL directory {wal.readlink()} does not exist on this node. Move it to a disk of the group"
+            problem = f"the WAL directory {wal.readlink()} does not exist. Move it to a disk of the group"
             raise ClusterError("data-unusable", problem)
         data.await_shared_memory_release(directory)
         data.remove_stale_locks(directory)
@@ -428,7 +429,7 @@ class PostgreSQL(ResourceType):
         self.resource.unwatch_fd(self._pidfd)
         if self._server is not None:
             output = data.failure_reason(self._log.tail()) if (self._server.ended or 0) > 0 else ""
-            self.resource.failed(output or self._server.describe_end())
+            self.resource.failed(ServerExited(error=output or self._server.describe_end()))
 
     def _data_directory(self) -> GuardedPath:
         return on_disk(self.resource, self._text("DataFolder"))

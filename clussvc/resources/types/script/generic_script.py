@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final, cast
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ScriptFailed, ScriptReturned
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
@@ -591,8 +592,8 @@ class GenericScript(ReplicaType):
             if result is None or result is True or (result == 0 and result is not False):
                 return
             shown = repr(result)
-        hint = ", so return its status" if isinstance(result, RunResult) else ""
-        raise ClusterError("script-said-no", f"{name} of the script returned {shown}; success is True, 0 or None{hint}")
+        problem = ScriptReturned(function=name, value=shown, is_run_result=isinstance(result, RunResult))
+        raise ClusterError("script-said-no", problem)
 
     def _alive(self, name: str) -> bool:
         # Health checks return a truth value, so 0 means not alive. In the other entry points 0 means success.
@@ -637,4 +638,4 @@ class GenericScript(ReplicaType):
             is_stop = name in ("offline", "terminate")
             if is_stop and isinstance(error, ClusterError) and error.code in (STILL_RUNNING, CANNOT_ASK):
                 code = error.code
-            raise ClusterError(code, f"{name} of the script failed: {explain(error, self._path)}") from error
+            raise ClusterError(code, ScriptFailed(function=name, error=explain(error, self._path))) from error

@@ -12,6 +12,7 @@ from types import CodeType
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ExceptionRaised
 from clussvc.model.user_input.text import NotUtf8
 from clussvc.plugin.sdk.errors import CallAborted, describe_error
 from clussvc.plugin.sdk.signatures import OPTIONAL_FUNCTIONS, has_parameters
@@ -96,8 +97,7 @@ def read_script(path: str) -> bytes:
     except OSError as error:
         raise ClusterError(
             "script-unreadable",
-            f"the script {path} cannot be read on this node: {error.strerror};"
-            " it must be at the same path on every possible owner",
+            f"the script {path} cannot be read: {error.strerror}; it must be at the same path on every possible owner",
         ) from error
     if len(text) > SCRIPT_BYTES_MAX:
         raise ClusterError("script-too-long", f"the script {path} is longer than {SCRIPT_BYTES_MAX} bytes")
@@ -137,10 +137,15 @@ def _compile(path: str, text: bytes) -> CodeType:
 
 def explain(error: BaseException, path: str) -> str:
     """Describe an error, with the line of the script in which it was raised."""
-    text = describe_error(error) + (f" [{error.code}]" if isinstance(error, ClusterError) else "")
+    described = describe_error(error)
+    text = described + (f" [{error.code}]" if isinstance(error, ClusterError) else "")
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
     if isinstance(error, SystemExit):
         text += "; a script must return or raise instead of calling exit"
     elif any(frame.name == "open" for frame in frames[1:]) or text.startswith(_OPEN_MISCALLED):
         text += "; an entry point named open hides Python's open(), so use io.open or pathlib.Path.open for files"
-    return f"{text} ({path}, line {frames[-1].lineno})" if frames else text
+    if frames:
+        text += f" ({path}, line {frames[-1].lineno})"
+    if isinstance(described, ExceptionRaised):
+        return described.with_fields(message=described.message + text[len(described) :])
+    return text

@@ -194,7 +194,7 @@ class SystemdUnit:
     def _explain_start_failure(self, unit: UnitStatus, output: str, began_s: float) -> str:
         text = unit.describe()
         if unit.active == "inactive" and not output:
-            text += ": it ended as soon as it was started, or a condition in its unit file is not met on this node"
+            text += ": it ended as soon as it was started, or a condition in its unit file is not met"
         journal = self._systemctl.recent_journal(unit.id, f"@{began_s:.6f}") or output
         return f"{text}. Its journal: {journal}" if journal else f"{text}; see journalctl -u {unit.id}"
 
@@ -214,7 +214,7 @@ class SystemdUnit:
         if self._helpers:
             return f"it has started {self._helpers[0]}, which is not part of it"
         if self.groups is None:
-            return f"{self._typed} cannot be controlled without systemd on this node"
+            return f"{self._typed} cannot be controlled without systemd"
         added = [unit.id for unit in self._active_units.values() if unit.stop_commands and unit.id not in self._guarded]
         return f"{added[0]} was given ExecStop after the cluster started it" if added else ""
 
@@ -557,12 +557,12 @@ def check_loaded(unit: UnitStatus) -> None:
     if unit.load == "not-found":
         raise ClusterError(
             "service-not-found",
-            f"systemd knows no unit {unit.id} on this node: install the service here, correct ServiceName"
+            f"systemd knows no unit {unit.id}: install the service here, correct ServiceName"
             " (systemctl list-unit-files shows all names), or remove this node from the possible owners",
         )
     if unit.load == "masked":
         raise ClusterError(
-            "service-masked", f"{unit.id} is masked on this node, so it cannot be started: systemctl unmask {unit.id}"
+            "service-masked", f"{unit.id} is masked, so it cannot be started: systemctl unmask {unit.id}"
         )
     if unit.load in ("bad-setting", "error"):
         raise ClusterError(

@@ -14,6 +14,7 @@ import functools
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.sdk.paths import addresses
 from clussvc.plugin.sdk.server_checks import root_only_directory
@@ -93,7 +94,11 @@ class FileServer(ResourceType):
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Samba and its modules are installed, and that nothing listens on port 445 at all addresses."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
-        return (*(f"{reason}: {REMEDY}" for reason in found), *missing_modules(values), *member.ready(values))
+        return (
+            *(with_remedy(reason, f": {REMEDY}") for reason in found),
+            *missing_modules(values),
+            *member.ready(values),
+        )
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

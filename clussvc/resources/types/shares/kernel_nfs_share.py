@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import InUse
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.plugin.sdk.paths import addresses, create_root_only, on_disk
 from clussvc.plugin.sdk.server import current_values
@@ -45,7 +46,7 @@ PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
 CONTROL: Final = Path("/proc/fs/nfsd")
 PIPES: Final = GuardedPath("/run/rpc_pipefs")
 ALREADY_RUNNING: Final = (
-    "the kernel's NFS server is already running on this node: keep groups with a Kernel NFS Share on different "
+    "the kernel's NFS server is already running: keep groups with a Kernel NFS Share on different "
     "nodes, and stop the node's own server ('systemctl disable --now nfs-server nfsdcld')"
 )
 
@@ -127,7 +128,7 @@ class KernelNFSShare(NfsType):
         """Check that the programs are installed and the kernel's server is not in use."""
         if problems := missing(programs=PROGRAMS):
             return (f"{problems[0]}: install the package {package_hint('nfs-kernel-server')}",)
-        return (ALREADY_RUNNING,) if _nfsd_is_running() else ()
+        return (InUse(problem=ALREADY_RUNNING),) if _nfsd_is_running() else ()
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

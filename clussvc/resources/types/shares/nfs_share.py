@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.plugin.sdk.paths import addresses, create_root_only, on_disk, private_run_directory, require_root_only
@@ -122,7 +123,9 @@ class NFSShare(NfsType):
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Ganesha is installed, and that nothing listens on its ports at the wildcard address."""
         found = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address="127.0.0.1")
-        problems = [f"{reason}: {REMEDY}" for reason in found] + preload.missing_libraries([preload.DURABLE_METADATA])
+        problems = [with_remedy(reason, f": {REMEDY}") for reason in found] + preload.missing_libraries(
+            [preload.DURABLE_METADATA]
+        )
         with contextlib.suppress(ValueError):  # ``check`` reports invalid properties.
             if (properties := parse(values)).version3:
                 problems += version3.obstacles(properties, WILDCARD_TEST_ADDRESS)

@@ -20,7 +20,7 @@ UNFLUSHED_FILE: Final = "unflushed"
 def missing_libraries(names: Sequence[str]) -> list[str]:
     """Return a problem for each library that is not installed."""
     remedy = "install clussvc again, or in a clone of its source run script/lab, which builds it"
-    return [f"the compiled library {name} is missing on this node: {remedy}" for name in names if not _path(name)]
+    return [f"the compiled library {name} is missing: {remedy}" for name in names if not _path(name)]
 
 
 def environment(names: Sequence[str], directory: Path) -> dict[str, str]:

@@ -95,7 +95,7 @@ class DistributedTransactionCoordinator(ServerType):
                 ctypes.CDLL(CLIENT_LIBRARY)
         except OSError as error:
             problems.append(
-                "the PostgreSQL client library cannot be loaded on this node: install the package "
+                "the PostgreSQL client library cannot be loaded: install the package "
                 f"{package_hint('libpq5')} ({error})"
             )
         return problems

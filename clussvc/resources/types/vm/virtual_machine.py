@@ -190,7 +190,7 @@ class VirtualMachine(ServerType):
         paths = [GuardedPath(each) for each in items(values, "Disks") if each.startswith("/")]
         disks = [path for path in paths if not qemu_disks.identity(path) and not path.redirection()]
         missing += _disk_problems(paths)
-        return missing + [f"there is no {each} on this node" for each in (*_missing_bridges(values), *disks)]
+        return missing + [f"there is no {each}" for each in (*_missing_bridges(values), *disks)]
 
     @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
@@ -202,7 +202,7 @@ class VirtualMachine(ServerType):
         problems = _disk_problems(disks)
         if trial.online:
             problems += [f"Disks: there is no {each}" for each in disks if not problems and not each.exists()]
-            problems += [f"Bridges: there is no {each} on this node" for each in _missing_bridges(values)]
+            problems += [f"Bridges: there is no {each}" for each in _missing_bridges(values)]
         if problems:
             return problems
         trial.report_disk_protection(_are_disks_protected(values))

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from clussvc.admin.typed_queries import NodeTopic
+from clussvc.model.facts.fact import Text
 
 ProposedResource = tuple[str, Mapping[str, Any]]
 """The name of a type, and private properties that are not stored yet."""
@@ -24,7 +25,7 @@ class PreflightQuestion:
 class PreflightAnswer:
     """Both lists have one item for each resource of the question."""
 
-    problems: list[tuple[str, ...]]
+    problems: list[tuple[Text, ...]]
     unexamined: list[tuple[str, ...]]
     """The paths that come with the group, such as those on its disk."""
 

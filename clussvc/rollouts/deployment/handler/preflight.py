@@ -14,7 +14,6 @@ from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.objects.resources import Resource
-from clussvc.model.resources.failures import naming_node
 from clussvc.nlb.balancers import has_balancer
 from clussvc.rollouts.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion, ProposedResource
 from clussvc.state.constraints.dependencies import instances_or_self
@@ -60,7 +59,7 @@ def preflight(access: ClusterAccess, after: Config, plans: Sequence[GroupPlan], 
                 text = f"{', '.join(paths)} was not checked on {name}, because it comes with the group."
                 result["unchecked"].append(text)
     for (resource_name, reason), names in nodes_by_problem.items():
-        cause = naming_node(reason, "these nodes" if names[1:] else names[0]).rstrip(".")
+        cause = reason.rstrip(".")
         result["problems"].append(f"{resource_name} cannot run on {', '.join(names)}: {cause}.")
     return result
 

@@ -36,7 +36,7 @@ def test_the_last_words_precede_the_failure_which_quotes_them_without_escapes(dr
 
     (tmp_path / "go").write_text("\n")
 
-    assert driver.wait_state(app, ResourceState.FAILED).detail.endswith("exit status 3: one | two��")
+    assert driver.wait_state(app, ResourceState.FAILED).detail.endswith("exit status 3. Output: one | two��")
     wait_for_line(tmp_path, "failed")
     lines = [text.partition(":")[0] for kind, text in logged(tmp_path) if kind != "error"]
     assert ["starting", "online", "one", "\x1b[31mtwo\x1b[0m\x07�", "failed"] == lines

@@ -49,7 +49,7 @@ def test_check_and_ready(tmp_path: Path) -> None:
     assert () == call_check(kind, {**values, "Port": 2})
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        assert f"port {port} is taken on this node" in str(call_ready(kind, {**values, "Port": port}).problems)
+        assert f"port {port} is taken" in str(call_ready(kind, {**values, "Port": port}).problems)
 
 
 def test_type(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -84,7 +84,7 @@ def test_a_passing_check_is_no_active_service():
 
 def test_only_consecutive_failures_count(site):
     resource = site.online(scripted(site, "0110111", Fall=3))
-    assert site.failure(resource) == "sh exited with status 1: attempt 7"
+    assert site.failure(resource) == "sh exited with status 1. Output: attempt 7"
 
 
 @pytest.mark.parametrize(("statuses", "state"), [("001", ResourceState.FAILED), ("000", ResourceState.ONLINE)])

@@ -14,9 +14,10 @@ from clussvc.diagnostics.status.report import group_report
 from clussvc.diagnostics.status.tolerance import tolerance
 from clussvc.groups.reporting.explanations import Resilience
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.details import RestartDue, StartFailed
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Health
-from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
+from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import PeerView
 from clussvc.state.apply.handlers import handle
@@ -48,7 +49,7 @@ def failed_over() -> Config:
     """Return WEB after it has used up its restarts on NODE1 and was assigned to NODE3."""
     return after(
         healthy(),
-        reported(N1, FAILED, "online failed: the script cannot be read", 4),
+        reported(N1, FAILED, StartFailed(failure="the script cannot be read"), 4),
         MoveGroup(group=WEB, to=N3, cause=MoveCause.RESOURCE_FAILURE, because="SITE failed"),
         GroupReleased(group=WEB, epoch=1, node=N1, because="SITE failed"),
         AssignGroup(group=WEB, epoch=1, to=N3, because="SITE failed"),
@@ -243,7 +244,7 @@ def test_parallel_group_fails_only_with_its_last_instance(second: ResourceState,
 
 
 def test_an_instance_that_restarts_by_itself_is_not_online_and_needs_no_command() -> None:
-    restarting = {"state": ResourceState.ONLINE_PENDING, "detail": f"{RESTART_DUE}it hangs"}
+    restarting = {"state": ResourceState.ONLINE_PENDING, "detail": RestartDue(failure="it hangs")}
     config = cluster(
         group("WEB", group_type="parallel"),
         resource("SITE", "WEB", state=ResourceState.OFFLINE),
@@ -262,20 +263,6 @@ def test_empty_default_group_is_not_listed() -> None:
     config = replace(cluster(group("Cluster Group", 1), group("NEW", 1)), default_group=GroupId("Cluster Group"))
 
     assert ["NEW"] == list(states(report(config)))
-
-
-@pytest.mark.parametrize(
-    ("detail", "operation", "cause"),
-    [
-        (PORT_TAKEN, "start", "port 80 is taken by nginx (pid 812)"),
-        ("it could not be terminated: /mnt is busy", "stop", "/mnt is busy"),
-        ("is_alive of the script failed: KeyError: 'a'", "monitor", "KeyError: 'a'"),
-        ("it exited (status 3) (its RestartAction is 0, do not restart)", "monitor", "it exited (status 3)"),
-        ("", "monitor", "no reason was given"),
-    ],
-)
-def test_root_cause(detail: str, operation: str, cause: str) -> None:
-    assert (operation, cause) == (failed_operation(detail), root_cause(detail))
 
 
 def test_explanations_do_not_recommend_a_node_on_which_the_group_has_failed() -> None:

@@ -2,14 +2,16 @@
 
 import pytest
 
+from clussvc.model.facts.resources.details import IdleAlternative, StartFailed
+from clussvc.model.facts.resources.readiness import NoInterfaceInSubnet
+from clussvc.model.facts.resources.restarts import FailoverRequested, Replaced
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.state.resources.alternatives import IDLE_DETAIL
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 
-NO_SUBNET = "online failed: no network interface of this node has an address in the subnet of 192.0.2.1"
-IDLE = (ResourceState.OFFLINE, IDLE_DETAIL)
+NO_SUBNET = StartFailed(failure=NoInterfaceInSubnet(address="192.0.2.1", host_prefix=32))
+IDLE = (ResourceState.OFFLINE, IdleAlternative())
 
 
 def make_bench(**of_addresses):
@@ -118,5 +120,5 @@ def test_only_the_last_local_address_announces_a_failover():
     bench.fails("a")
     bench.fails("b")
     spare, last = (bench.sequencer.locals[each] for each in "ab")
-    assert "its group stays" in spare.detail and "its group stays" in spare.untold[0].because
-    assert "should fail over" in last.detail
+    assert Replaced.occurs_in(spare.detail) and Replaced.occurs_in(spare.untold[0].because)
+    assert FailoverRequested.occurs_in(last.detail)

@@ -2,13 +2,15 @@
 
 import pytest
 
+from clussvc.model.facts.resources.causes import NoResponse
+from clussvc.model.facts.resources.details import CrashLoop, Waiting
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.states import ResourceState, StateChangeReason
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 
 ONLINE, PENDING, FAILED = ResourceState.ONLINE, ResourceState.ONLINE_PENDING, ResourceState.FAILED
-TIMEOUT = "127.0.0.1:80 did not respond within 2000 ms"
+TIMEOUT = NoResponse(target="127.0.0.1:80", limit_ms=2_000)
 
 
 def report(bench, name, state, detail, **fields):
@@ -35,7 +37,8 @@ def started(*resources):
 def test_only_what_a_start_waits_for_is_reported():
     bench = Bench(one("app"))
     bench.step()
-    for detail, expected in (("checkpoint 1", ""), ("waiting for its check", "waiting for its check")):
+    waiting = Waiting(subject="its check")
+    for detail, expected in (("checkpoint 1", ""), ("waiting for words", ""), (waiting, waiting)):
         report(bench, "app", PENDING, detail)
         assert (PENDING, expected) == bench.sequencer.locals["app"].reported_state
 
@@ -43,7 +46,7 @@ def test_only_what_a_start_waits_for_is_reported():
 def test_a_crash_loop_is_not_online_until_a_run_outlasts_the_previous_one():
     bench = started(one("app"))
     assert (ONLINE, "") == crash_and_restart(bench, 3_000)
-    assert (PENDING, "crash loop: exit status 1: oops") == crash_and_restart(bench, 3_000)
+    assert (PENDING, CrashLoop(failure="exit status 1: oops")) == crash_and_restart(bench, 3_000)
 
     assert bench.now_ms + 8_000 == bench.last.next_ms
     bench.now_ms = bench.last.next_ms
@@ -54,6 +57,20 @@ def test_a_crash_loop_is_not_online_until_a_run_outlasts_the_previous_one():
     assert (ONLINE, "") == crash_and_restart(bench, 60_000)
 
 
+def test_a_program_cannot_print_itself_into_a_crash_loop():
+    record = NodeFailure(node=2, detail="crash loop: it exited", first_ms=0, last_ms=3_000, count=2)
+
+    assert ONLINE is started(one("app", failures=(record,))).told("app")
+
+
+def test_a_check_cannot_print_itself_into_a_timeout():
+    bench = started(one("app"), one("check", "app", type="Health Check"))
+
+    report(bench, "check", FAILED, f"/check exited with status 1: {TIMEOUT}")
+
+    assert ONLINE is bench.told("app")
+
+
 def test_any_type_whose_monitor_reports_an_exit_can_be_in_a_crash_loop():
     bench = started(one("unit"))
     for _ in range(2):
@@ -62,7 +79,7 @@ def test_any_type_whose_monitor_reports_an_exit_can_be_in_a_crash_loop():
         bench.offline("unit")
         bench.online("unit")
 
-    assert (PENDING, "crash loop: it exited") == bench.sequencer.locals["unit"].reported_state
+    assert (PENDING, CrashLoop(failure="it exited")) == bench.sequencer.locals["unit"].reported_state
 
 
 def test_a_crash_loop_continues_on_the_next_owner_and_after_a_start_until_the_settings_change():
@@ -76,7 +93,7 @@ def test_a_crash_loop_continues_on_the_next_owner_and_after_a_start_until_the_se
     bench = started(one("app", failures=(record,)))
     bench.change("app", online_ticket=1, failures=())
     bench.step()
-    assert (PENDING, "crash loop: exit status 1: oops") == bench.sequencer.locals["app"].reported_state
+    assert (PENDING, CrashLoop(failure="exit status 1: oops")) == bench.sequencer.locals["app"].reported_state
 
     bench.change("app", private={"CommandLine": "fixed"})
     bench.step()

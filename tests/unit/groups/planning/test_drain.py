@@ -8,6 +8,7 @@ from dataclasses import replace
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.progress import Operation, Stage, of_node
+from clussvc.model.facts.resources.details import StopFailed
 from clussvc.model.ids import RequestId
 from clussvc.model.properties.constants import PARALLEL_TYPE
 from clussvc.model.states import MoveCause, ResourceState
@@ -95,7 +96,7 @@ def test_a_stop_failure_ends_the_wait_for_a_drain():
     config = apply(config, Proposal(request=RequestId("drain"), proposer=N1, at_ms=NOW_MS, update=update)).config
     assert of_node(config, "NODE1", config.nodes[N1], Operation.NODE_DRAIN).stage is Stage.PENDING
 
-    stuck = replace(config.resources["APP"], state=ResourceState.FAILED, detail="terminate did not return: it is busy")
+    stuck = replace(config.resources["APP"], state=ResourceState.FAILED, detail=StopFailed(failure="it is busy"))
     assert (
         of_node(with_resources(config, [stuck]), "NODE1", config.nodes[N1], Operation.NODE_DRAIN).stage is Stage.FAILED
     )

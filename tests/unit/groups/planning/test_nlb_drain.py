@@ -10,8 +10,9 @@ from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.handlers.base import Refused
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.model.config import Config
+from clussvc.model.facts.resources.details import Drained
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
+from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.objects.groups import Move
 from clussvc.model.objects.resources import Resource
 from clussvc.model.properties.constants import PARALLEL_TYPE
@@ -105,7 +106,7 @@ def test_a_server_stops_while_the_host_still_passes_connections_that_outlast_the
 
     host = ResourceId("farm")
     drained = ResourceReported(
-        resource=host, epoch=bench.group.epoch, state=ResourceState.OFFLINE_PENDING, detail=DRAINED_DETAIL
+        resource=host, epoch=bench.group.epoch, state=ResourceState.OFFLINE_PENDING, detail=Drained()
     )
     bench.sequencer.handle_report(drained, member("farm", type=TYPE_NAME), 0)
 

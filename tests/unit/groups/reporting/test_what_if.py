@@ -134,7 +134,7 @@ def test_exhausted_restarts_cause_a_failover() -> None:
     answer = ask(ResourceFails(resource=APP))
 
     assert answer.steps == (
-        "Resource APP would fail on NODE1: 3 of 3 restarts used in the last 15 min, so its group should fail over.",
+        "Resource APP would fail on NODE1: the group should fail over after 3 restarts within 15 min.",
         "Group SQL would move from NODE1 to NODE3: APP failed; NODE3 is the next preferred owner that can take it.",
     )
 
@@ -144,8 +144,8 @@ def test_resource_with_restart_action_1_leaves_its_group_in_place() -> None:
 
     assert answer.changes == ()
     assert answer.steps == (
-        "Resource SITE would fail on NODE2: 3 of 3 restarts used in the last 15 min, and its RestartAction is 1, so the"
-        " group stays.",
+        "Resource SITE would fail on NODE2: the resource stays failed after 3 restarts within 15 min, because"
+        " RestartAction is 1.",
     )
 
 

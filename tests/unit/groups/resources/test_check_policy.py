@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.groups.resources.check_policy import FLAP_HOLD_MS, FLAPS
+from clussvc.model.facts.resources.details import StartFailed
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
@@ -36,7 +37,7 @@ def test_a_lasting_failure_is_reported_once_and_retried_at_its_interval():
     for number in range(500):
         assert fail_and_retry(bench, f"refused at {number}") == (500, {(ResourceState.FAILED, "refused at 0")})
         assert not bench.last.failover_requests
-    assert fail_and_retry(bench, "online failed: timeout")[1] == {(ResourceState.FAILED, "timeout")}
+    assert fail_and_retry(bench, StartFailed(failure="timeout"))[1] == {(ResourceState.FAILED, "timeout")}
     assert fail_and_retry(bench, "reset")[1] == {(ResourceState.FAILED, "timeout")}
     assert len(local.untold) == 1
     bench.online("check")

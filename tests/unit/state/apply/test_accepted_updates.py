@@ -368,7 +368,7 @@ def test_failure_event_without_a_state_change(world: World) -> None:
     world.do(ReportStates(node=N2, incarnation=1, lines=(), failures=(failure, lost)))
 
     assert [("resource.failed", 1069)] == events(world)
-    assert "Resource APP failed 2 times on NODE2: most recently: no answer." == world.records[0].message
+    assert "Resource APP failed 2 times on NODE2, most recently: no answer." == world.records[0].message
     assert "no answer; 1 of 3 restarts used; reported 4 s later" == world.records[0].because
     assert ON is world.resource(APP).state
 

@@ -12,6 +12,7 @@ from enum import Enum, auto
 from functools import partial
 from typing import Final, TypeVar
 
+from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync
 from clussvc.plugin.takeover import Backlog
@@ -217,7 +218,7 @@ class LocalReplica:
 
     def _on_exit(self) -> None:
         if not self.is_restarting and not self._stopping.is_set() and not self.server.runs:
-            self._resource.failed(self._describe_exit())
+            self._resource.failed(ServerExited(error=self._describe_exit()))
 
     # --- Rebuilding -----------------------------------------------------------------------------------------------
 

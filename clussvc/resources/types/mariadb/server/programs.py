@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import missing, package_hint
 from clussvc.resources.types.mariadb.server.layout import Layout
@@ -47,8 +48,7 @@ def installation_problems(layout: Layout) -> list[str]:
         return [problem]
     absent = {package: name for name, package in reversed(PACKAGES.items()) if not _is_installed(layout.program(name))}
     problems = [
-        f"there is no program {name} on this node; install the package {package_hint(package)}"
-        for package, name in absent.items()
+        f"there is no program {name}; install the package {package_hint(package)}" for package, name in absent.items()
     ]
     return [*problems, *lacks_user, *driver_problems()]
 
@@ -87,9 +87,9 @@ def port_problems(layout: Layout, *, with_peer_port: bool = True) -> list[str]:
         "; if that is the distribution's own server, take it over with 'cluster mariadb adopt' or run 'systemctl"
         " disable --now mariadb'. Otherwise choose another Port"
     )
-    problems = [f"{problem}{remedy}" for problem in missing(ports=[layout.port])]
+    problems = [with_remedy(problem, remedy) for problem in missing(ports=[layout.port])]
     taken = missing(ports=[layout.peer_port] if with_peer_port else [])
-    return problems + [f"{problem}; choose another PeerPort" for problem in taken]
+    return problems + [with_remedy(problem, "; choose another PeerPort") for problem in taken]
 
 
 def server_on(data: GuardedPath) -> int | None:

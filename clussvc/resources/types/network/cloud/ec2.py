@@ -37,7 +37,7 @@ class Ec2:
         except ImportError:
             raise ProviderError(
                 Fault.MISCONFIGURED,
-                "the Python package botocore is not installed on this node: run 'pip install clussvc[aws]', or for the"
+                "the Python package botocore is not installed: run 'pip install clussvc[aws]', or for the"
                 " .deb and RPM see 'Virtual machines and clouds' in the manual",
             ) from None
         # A client that has failed is dropped, so that the next call reads the credentials again.

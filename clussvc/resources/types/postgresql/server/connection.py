@@ -96,7 +96,7 @@ def _load_driver() -> Callable[[int | None, int], int]:
     except (ImportError, OSError) as error:
         raise ClusterError(
             "program-not-found",
-            f"the PostgreSQL client library cannot be loaded on this node: install the package {package_hint('libpq5')}"
+            f"the PostgreSQL client library cannot be loaded: install the package {package_hint('libpq5')}"
             f" ({str(error).splitlines()[-1]})",
         ) from error
 

@@ -104,7 +104,7 @@ def find_programs(given: str, wanted: str = "") -> Path:
         searched = f" (nothing is in {INSTALL_ROOT})" if host.family in (Family.DEBIAN, Family.UBUNTU) else ""
         raise ClusterError(
             "program-not-found",
-            f"PostgreSQL is not installed on this node{searched}: install the package "
+            f"PostgreSQL is not installed{searched}: install the package "
             f"{host.package_hint('postgresql')}, or set ProgramFolder",
         )
     if wanted and wanted not in known:
@@ -124,9 +124,7 @@ def check(directory: GuardedPath, user: str) -> None:
             "the disk elsewhere"
         )
     if not directory.is_dir():
-        raise _unusable(
-            f"there is no directory {directory} on this node: is its disk mounted? Initialize=1 creates a new database"
-        )
+        raise _unusable(f"there is no directory {directory}: is its disk mounted? Initialize=1 creates a new database")
     version = directory / "PG_VERSION"
     # With a wrong owner, which is reported below, the file may not be read.
     if not version.exists() or not version.stat().st_size:
@@ -143,7 +141,7 @@ def check(directory: GuardedPath, user: str) -> None:
     found, account = directory.stat(), _account(user)
     if found.st_uid != account.pw_uid:
         raise _unusable(
-            f"{directory} is owned by {_name_of(found.st_uid)}, but {user} has user id {account.pw_uid} on this node: "
+            f"{directory} is owned by {_name_of(found.st_uid)}, but {user} has user id {account.pw_uid}: "
             f"give {user} the same id on all nodes, or change the owner (chown -R {user} {directory})"
         )
     if stat.S_IMODE(found.st_mode) & _FORBIDDEN_MODE:
@@ -357,7 +355,7 @@ def _account(user: str) -> pwd.struct_passwd:
         return pwd.getpwnam(user)
     except KeyError:
         package = detect().package_hint("postgresql")
-        raise ClusterError("user-not-found", f"there is no user {user} on this node: install {package}") from None
+        raise ClusterError("user-not-found", f"there is no user {user}: install {package}") from None
 
 
 def _name_of(uid: int) -> str:

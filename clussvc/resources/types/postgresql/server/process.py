@@ -12,6 +12,7 @@ from collections.abc import Collection
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.causes import ServerExited
 from clussvc.model.suggestions import command
 from clussvc.plugin.sdk.listening import ALL_ADDRESSES, require_free, require_listening
 from clussvc.plugin.types.base import STILL_RUNNING, Process
@@ -225,7 +226,7 @@ class ServerProcess:
                     self.settings.start_failed(output)
                 with contextlib.suppress(OSError):
                     output = self._with_reinit_advice(output)
-            self._resource.failed(output or server.describe_end())
+            self._resource.failed(ServerExited(error=output or server.describe_end()))
 
     def _with_reinit_advice(self, reason: str) -> str:
         """Add the command that replaces the data to the reason for a failed recovery, which a retry rarely fixes."""

@@ -42,7 +42,7 @@ def missing_packages() -> list[str]:
     """Return a sentence if this node cannot run a domain member."""
     found = list(missing(programs=("winbindd", "wbinfo", "net")))
     if not any(any(GuardedPath(root).glob(pattern)) for root in ("/usr", "/") for pattern in _NSS_MODULES):
-        found.append("there is no library libnss_winbind on this node")
+        found.append("there is no library libnss_winbind")
     packages = " and ".join(map(detect().package_hint, ("winbind", "libnss-winbind")))
     return [f"{'; '.join(found)}: install the packages {packages}"] if found else []
 

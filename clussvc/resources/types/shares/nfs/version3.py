@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.facts.resources.readiness import with_remedy
 from clussvc.plugin.sdk.paths import private_run_directory
 from clussvc.plugin.types.base import Resource
 from clussvc.plugin.types.needs import missing
@@ -26,10 +27,13 @@ RPCBIND_REMEDY: Final = (
 
 def obstacles(properties: ServerProperties, address: str) -> list[str]:
     """Return why this node cannot serve version 3 at that address."""
-    found = [f"{reason}: {RPCBIND_REMEDY}" for reason in missing(ports=(rpc.PORTMAP_PORT,), address=address)]
+    found = [
+        with_remedy(reason, f": {RPCBIND_REMEDY}") for reason in missing(ports=(rpc.PORTMAP_PORT,), address=address)
+    ]
     ports = (rpc.MOUNT_PORT, rpc.LOCK_PORT) if properties.version3_locks else (rpc.MOUNT_PORT,)
     found += [
-        f"{reason}: NFS version 3 needs it, so stop that program" for reason in missing(ports=ports, address=address)
+        with_remedy(reason, ": NFS version 3 needs it, so stop that program")
+        for reason in missing(ports=ports, address=address)
     ]
     return found + preload.missing_libraries([preload.RPCBIND_REDIRECT])
 

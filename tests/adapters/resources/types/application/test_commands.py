@@ -105,7 +105,7 @@ def test_only_the_hook_sees_the_new_files(tmp_path):
         start(tmp_path, job(purpose="release", ReleaseCommand=line, ConfigFiles=files, CurrentDirectory=str(tmp_path)))
     )
 
-    assert state.reason == "exited with status 1: changed added linked old"
+    assert state.reason == "exited with status 1. Output: changed added linked old"
     assert not (tmp_path / "added").exists()
 
 

@@ -136,7 +136,7 @@ def test_a_relative_program_is_in_the_working_directory(driver, tmp_path, line):
 def test_a_failure_has_the_last_output_without_escapes_and_secrets(driver, tmp_path):
     script = r"printf '%0900d\n\033[31mlogin\033[0m \033]0;title\007with %s refused\n' 0 $PIN; kill -SEGV $$"
     detail = failure_of(driver, shell(tmp_path, script, SecretEnvironment=("PIN=4711",)))
-    assert detail.endswith("SIGSEGV: ...login with *** refused")
+    assert detail.endswith("SIGSEGV. Output: ...login with *** refused")
 
 
 def test_a_failed_check_does_not_quote_the_output_of_an_earlier_run(driver, tmp_path):
@@ -152,7 +152,7 @@ def test_a_failure_shows_no_part_of_a_long_marked_secret(driver, tmp_path):
     signed = "".join(f"{number}x" for number in range(110))
     app = shell(tmp_path, "echo rejected $SIGNED; exit 3", Environment=(f"SIGNED={signed}",))
     detail = failure_of(driver, replace(app, providers=secret_names_entry({"environment"})))
-    assert detail.endswith("status 3: rejected ***")
+    assert detail.endswith("status 3. Output: rejected ***")
 
 
 @pytest.mark.parametrize(

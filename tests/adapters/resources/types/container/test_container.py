@@ -59,7 +59,7 @@ def test_a_container_serves_and_leaves_nothing_after_a_kill_or_stop(site, image)
 def test_failures_report_their_cause(site, image):
     assert "there is no image nowhere" in site.fails(site.resource("Container", Image="nowhere", CommandLine="x"))
     ends = site.resource("Container", Image=image, CommandLine="/busybox sh -c 'echo no licence; exit 4'", Port=80)
-    assert "exit status 4: no licence" in site.fails(ends)
+    assert "exit status 4. Output: no licence" in site.fails(ends)
     log = StoredLog(store_directory(site.driver.directory.parent), ends.resource)
     wait_until(lambda: "no licence" in (entry.text for entry in log.backwards()), "the output is in the log")
 

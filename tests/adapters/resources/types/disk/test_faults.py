@@ -80,7 +80,7 @@ def nowhere(machine: Machine) -> dict[str, object]:
         (empty, "has no recognised file system"),
         (damaged, "e2fsck has found damage"),
         (too_small, "e2fsck has found damage"),
-        (mounted_already, "already in use on this node: it is mounted at"),
+        (mounted_already, "already in use: it is mounted at"),
         (folder_in_use, "is not empty; the mount would hide its contents (precious)"),
         (of_another_kind, "holds ext4, but its property FileSystem is xfs"),
         (nowhere, "cannot access the disk"),
@@ -109,7 +109,7 @@ def test_a_write_protected_disk_is_mounted_only_with_the_option_ro(machine: Mach
     ).stdout.strip()
     try:
         failed = machine.driver.online(machine.spec(device))
-        assert "is write-protected on this node" in failed.detail
+        assert "is write-protected" in failed.detail
 
         told = subprocess.run(["blkid", "-o", "value", "-s", "UUID", disk], check=True, capture_output=True, text=True)
         resource = machine.spec(device, MountOptions="ro,noload", Signature=told.stdout.strip())

@@ -338,7 +338,7 @@ def test_a_prefix_that_covers_another_node_is_refused(cable: Cable) -> None:
 
     failed = cable.driver.online(replace(foreign, peer_addresses=peers))
 
-    assert "would cut this node off from NODE3 (10.77.1.11)" in failed.detail
+    assert "would cut the node off from NODE3 at 10.77.1.11" in failed.detail
     assert routes == ip("-n", cable.here, "route", "show")
     assert ResourceState.ONLINE is cable.driver.online(replace(wide, peer_addresses=peers[:1])).state
 

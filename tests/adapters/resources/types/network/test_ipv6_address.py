@@ -141,9 +141,9 @@ def test_an_address_in_an_unknown_subnet_needs_a_named_interface(cable: Cable) -
         "named", "IPv6 Address", Address="fd99::100", PrefixLength=48, Network="eth0", looks_alive_interval_ms=0
     )
 
-    assert "no network interface of this node has an address in the subnet" in cable.driver.online(far).detail
+    assert "no network interface has an address in the subnet" in cable.driver.online(far).detail
     covering = replace(named, peer_addresses=(("NODE2", "fd99::2"),))
-    assert "would cut this node off from NODE2" in cable.driver.online(covering).detail
+    assert "would cut the node off from NODE2" in cable.driver.online(covering).detail
     assert ResourceState.ONLINE is cable.driver.online(named).state
     assert "fd99::/48 dev eth0" in ip("-n", cable.here, "-6", "route", "show")
 

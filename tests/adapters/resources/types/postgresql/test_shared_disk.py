@@ -158,7 +158,7 @@ def test_a_script_can_run_a_database(driver: Driver, tmp_path: Path, folder: Pat
     report = driver.online(replace(database, providers=(ADDRESS,)))
     assert ResourceState.ONLINE is report.state, report
     (problem,) = call_ready(script, database.private).problems
-    assert problem.startswith(f"port {port} is taken on this node by postgres (pid ")
+    assert problem.startswith(f"port {port} is taken by postgres (pid ")
 
     changed = {**database.private, "WorkMemory": 5000}
     driver.send(OpenResource(spec=replace(database, private=changed, providers=(ADDRESS,))))
@@ -346,7 +346,7 @@ def test_a_port_in_use_is_reported(driver: Driver, folder: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         report = driver.online(database(folder, Port=taken.getsockname()[1]))
     assert ResourceState.FAILED is report.state
-    assert "is taken on this node by" in report.detail
+    assert "is taken by" in report.detail
 
 
 def test_a_server_that_refuses_the_health_check_stays_online(driver: Driver, folder: Path) -> None:
@@ -438,10 +438,10 @@ def test_ready_reports_missing_prerequisites() -> None:
         port = taken.getsockname()[1]
         said = call_ready(TYPE, {**values, "Port": port}).problems
     assert (
-        "there is no program /usr/no/postgres on this node",
-        "there is no program /usr/no/psql on this node",
-        "there is no user nobody-here on this node",
-        f"port {port} is taken on this node",
+        "there is no program /usr/no/postgres",
+        "there is no program /usr/no/psql",
+        "there is no user nobody-here",
+        f"port {port} is taken",
     ) == tuple(each.partition(" by ")[0] for each in said)
 
 
@@ -483,7 +483,7 @@ def test_wal_and_tablespaces_outside_the_disks_are_reported(driver: Driver, fold
 
     expected = [f"the tablespace {tmp_path}/local", f"the WAL directory {tmp_path}/wal"]
     assert expected == [each.partition(" is on no disk")[0] for each in problems]
-    assert f"{tmp_path}/wal does not exist on this node" in driver.online(wanted).detail
+    assert f"{tmp_path}/wal does not exist" in driver.online(wanted).detail
 
 
 def test_a_stop_finishes_one_archive_file_and_leaves_the_backlog(driver: Driver, folder: Path) -> None:

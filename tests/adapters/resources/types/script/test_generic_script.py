@@ -80,7 +80,7 @@ def is_alive(resource):
 """
     detail = driver.online(spec("t", "Generic Script", ScriptFilepath=script(tmp_path, text))).detail
     assert detail.startswith("online failed: process ")
-    assert detail.endswith("ended with exit status 3: no licence")
+    assert detail.endswith("ended with exit status 3. Output: no licence")
 
 
 def test_failing_online_reports_the_reason(driver: Driver) -> None:
@@ -336,7 +336,7 @@ def test_web_server_names_the_port_that_is_taken(driver: Driver) -> None:
         report = driver.online(spec("web", "Generic Script", ScriptFilepath=path, Port=port, Address="127.0.0.1"))
 
     assert ResourceState.FAILED is report.state
-    assert f"port {port} is taken on this node by " in report.detail and f"(pid {os.getpid()})" in report.detail
+    assert f"port {port} is taken by " in report.detail and f"(pid {os.getpid()})" in report.detail
 
 
 @pytest.mark.parametrize("address", ["", "127.0.0.1"])
@@ -348,7 +348,7 @@ def test_web_server_names_a_process_that_listens_on_several_addresses(driver: Dr
             path = str(SCRIPTS / "web_server.py")
             report = driver.online(spec("web", "Generic Script", ScriptFilepath=path, Port=port, Address=address))
 
-    assert f"port {port} is taken on this node by " in report.detail and f"(pid {os.getpid()})" in report.detail
+    assert f"port {port} is taken by " in report.detail and f"(pid {os.getpid()})" in report.detail
 
 
 def _is_server(pid: int) -> bool:

@@ -415,7 +415,7 @@ def test_a_share_that_cannot_be_served_fails_with_the_cause(site: Site) -> None:
     for resource, why in (
         (site.share("lost", Path="nowhere"), f"there is no directory {site.disk}/nowhere"),
         (replace(site.share("twice"), private={"ShareName": "DOCS", "Path": "data"}), "already has the name 'DOCS'"),
-        (site.share("who", Security=("no-such-user", "grant", "F")), "there is no user no-such-user on this node"),
+        (site.share("who", Security=("no-such-user", "grant", "F")), "there is no user no-such-user"),
         (site.share("elsewhere", SECOND), "its File Server does not run on this node"),
         (replace(site.share("bare", alone=True), providers=()), "depends on no Physical Disk"),
         (replace(site.share("mute", Path=str(site.disk)), providers=()), "depends on no resource of type IP Address"),

@@ -117,7 +117,7 @@ def test_two_groups_on_one_node(site: Site) -> None:
     twice = replace(site.share(), resource="twice", name="twice")  # type: ignore[arg-type]
     refused = site.driver.online(twice)
     assert ResourceState.FAILED is refused.state
-    assert "port 2049 is taken on this node" in refused.detail and f"({FIRST})" in refused.detail
+    assert "port 2049 is taken" in refused.detail and f"({FIRST})" in refused.detail
     assert "FurtherShares" in refused.detail
 
     offline(site, site.share())

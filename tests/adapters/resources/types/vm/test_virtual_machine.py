@@ -283,7 +283,7 @@ def test_a_guest_that_cannot_start_reports_the_reason(site):
     for values, said in (
         ({"Disks": ("cloud.img",)}, "is a qcow2 image, but its name makes it a raw disk: rename it"),
         ({"Disks": (f"{site.disk}/vmware.img",)}, "qemu-img convert -f vmdk"),
-        ({"Disks": ("/dev/none",), "Bridges": ("br9",)}, "there is no br9 on this node; there is no /dev/none"),
+        ({"Disks": ("/dev/none",), "Bridges": ("br9",)}, "there is no br9; there is no /dev/none"),
         ({"Disks": disk, "Options": "-device toaster"}, "'toaster' is not a valid device"),
     ):
         assert said in site.fails(site.resource("Virtual Machine", Accelerator="tcg", MemoryMB=16, **values))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.model.sentences.suspension_failures import is_lasting_obstacle
 from clussvc.quorum.membership.adaptive.delays import Delay
 from clussvc.quorum.membership.adaptive.meter import DelayMeter
 from clussvc.state.nodes.lease_policy import LeaseNeed
@@ -72,21 +71,6 @@ def test_a_slow_round_trip_counts_only_if_the_next_one_is_slow_too(meter):
 
     meter.slow_round_trip(2, delay(450, 20_500))
     assert meter.need(20_500).lease_ms == 2_000
-
-
-@pytest.mark.parametrize(
-    ("reason", "is_lasting"),
-    [
-        ("", False),
-        ("it was being resumed", False),
-        ("suspend_storage did not return in time", False),
-        ("its processes could not be frozen in time: process 7 (dd) is in uninterruptible sleep", False),
-        ("the type Derived does not support suspension", True),
-        ("the kernel has no cgroup v2 freezer, which needs Linux 5.2", True),
-    ],
-)
-def test_bad_luck_is_no_lasting_obstacle_to_suspension(reason, is_lasting):
-    assert is_lasting_obstacle(reason) == is_lasting
 
 
 def test_an_hourly_threat_is_remembered_from_its_second_occurrence_and_forgotten_when_it_ends(meter):
