@@ -49,6 +49,7 @@ from clussvc.api.requests import plain as plain_request
 from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.records import severities_from
 from clussvc.model.reports import Report, outcome_unknown
 from clussvc.model.user_input.text import NotUtf8, read_text
 
@@ -511,7 +512,7 @@ class ClusterClient:
         answer = self.call("EventStream", "poll", cursor, limit, wait_ms, **({"only": dict(only)} if only else {}))
         if answer.get("lost"):
             self.notes.append(f"Some events after {cursor} are missing. Another node may still have them.")
-        return answer["events"], answer["cursor"]
+        return at_level(answer["events"], (only or {}).get("level", "")), answer["cursor"]
 
     def follow(
         self, cursor: int, *, wait_ms: int = 20_000, only: Mapping[str, Any] | None = None
@@ -704,3 +705,8 @@ def _wire_change(change: Sequence[Any]) -> list[Any]:
     object_, method, *arguments = change
     named = dict(arguments.pop()) if arguments and isinstance(arguments[-1], Mapping) else {}
     return [object_, method, arguments, named]
+
+
+def at_level(events: list[EventRow], level: str) -> list[EventRow]:
+    """Return the events of at least this severity. A node of release 0.5.0 ignores the filter, and sends all."""
+    return [event for event in events if event["severity"] in severities_from(level)] if level else events

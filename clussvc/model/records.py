@@ -8,7 +8,7 @@ one exists (1069: a resource failed, 1135: a node was removed), and 0 otherwise.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Literal
 
 from clussvc.model.facts.fact import Text
 from clussvc.model.monitor_messages import PropertyValue
@@ -91,6 +91,14 @@ def history_entries(index: int, at_ms: int, records: tuple[Record, ...]) -> list
     ]
 
 
+LEVELS: Final = ("information", "warning", "error")
+
+
+def severities_from(level: str) -> tuple[str, ...]:
+    """Return the severities that pass a filter for this level. An empty level lets all pass."""
+    return LEVELS[LEVELS.index(level) :] if level else LEVELS
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Selection:
     """A filter for events. A field that is empty or 0 matches everything."""
@@ -114,6 +122,8 @@ class Selection:
     """Only events that changed values."""
     newest: bool = False
     """If more events match than were requested, return the newest instead of the oldest."""
+    level: Literal["", "information", "warning", "error"] = ""
+    """Only events of at least this severity. A node of release 0.5.0 ignores it."""
 
     def matches(self, entry: HistoryEntry) -> bool:
         """Return whether the entry passes the filter."""
@@ -130,6 +140,7 @@ class Selection:
             and (not self.objects or record.object in self.objects)
             and (not self.names or record.name in self.names)
             and (not self.before or entry.cursor < self.before)
+            and (not self.level or record.severity.value in severities_from(self.level))
             and (not self.numbered or record.number > 0)
             and (not self.kind or self.kind.casefold() in (record.kind, record.name))
         )

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Generator, Mapping
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, Literal
 
 import falcon
 import msgspec
 
 from clussvc import api
-from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.admin.client import ClusterClient, CommandRefused, at_level
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Selection
 from cluster_cli.console.slots import Slots
@@ -41,6 +41,9 @@ class StreamParameters(msgspec.Struct, forbid_unknown_fields=True):
     ] = -1
     object: Annotated[str, msgspec.Meta(min_length=1, description="Only events about this object.")] | None = None
     kind: Annotated[str, msgspec.Meta(description="A kind of object, or an event name such as group.moved.")] = ""
+    level: Annotated[
+        Literal["information", "warning", "error"], msgspec.Meta(description="Only events of at least this severity.")
+    ] = "information"
 
 
 class EventStream:
@@ -65,7 +68,7 @@ class EventStream:
 
     def _stream(self, client: Client, wanted: StreamParameters, *, resumes: bool) -> Generator[bytes, None, None]:
         """Yield nothing once the stream is open, and then its messages. Errors before that get an HTTP status."""
-        only = Selection(object=wanted.object or "", kind=wanted.kind)
+        only = Selection(object=wanted.object or "", kind=wanted.kind, level=wanted.level)
         with self._slots.held_by(client.who), self._service.connected(client.behalf) as connection:
             if not resumes:  # The object may have been deleted since the stream began.
                 check_names(connection.send, only.kind, only.object)
@@ -85,7 +88,7 @@ def _follow(connection: ClusterClient, cursor: int, only: Selection) -> Generato
         page = connection.send(api.event_stream.poll(cursor, EVENTS_PER_POLL, POLL_MS, only))
         if page["lost"]:
             yield _message("event: lost", {"after": cursor})
-        for event in page["events"]:
+        for event in at_level(page["events"], only.level):
             yield _message(f"id: {event['cursor']}", event)
         cursor = page["cursor"]
         yield f"id: {cursor}\n\n".encode()

@@ -14,7 +14,17 @@ from typing import Any, Final
 from sqlalchemy import Connection
 
 from clussvc.model.outages.retention import READ_MAX, Retained
-from clussvc.model.records import GAP, NOBODY, Author, HistoryEntry, Mentioning, Record, Selection, ValueChange
+from clussvc.model.records import (
+    GAP,
+    NOBODY,
+    Author,
+    HistoryEntry,
+    Mentioning,
+    Record,
+    Selection,
+    ValueChange,
+    severities_from,
+)
 from clussvc.model.reports import Severity
 from clussvc.system import codec
 
@@ -93,6 +103,8 @@ def _conditions(only: Selection) -> Iterator[Condition]:
     if only.object:
         is_member, members = one_of("object", only.members[:2_000])
         yield f"(? IN (folded(object), folded(node)) OR {is_member})", [only.object.casefold(), *members]
+    if only.level:
+        yield one_of("severity", severities_from(only.level))
     if only.who:
         yield "folded(who) = ?", [only.who.casefold()]
     if only.kind:

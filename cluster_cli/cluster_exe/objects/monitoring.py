@@ -34,6 +34,7 @@ def _events(session: Session, line: Invocation) -> Screen:
         return commands.availability.show(session, line.argument("object"), since_ms, until_ms, line.has("csv"))
     limit, after = line.parsed("limit", commands.events.LIMIT), line.parsed("after", commands.events.CURSOR)
     filters = {"object": line.argument("object"), "who": line.argument("by"), "kind": line.argument("kind")}
+    filters["level"] = line.parsed("level", commands.events.LEVEL)
     return commands.events.list_(
         session, limit, after, line.has("follow"), line.has("csv"), since_ms=since_ms, until_ms=until_ms, **filters
     )
@@ -89,7 +90,7 @@ EVENTS = ObjectSpec(
     options=(
         modifier("/list", "Show the newest events (the default).").of("list"),
         modifier("/availability", "Show each group's uptime and downtime; by default in the last 30 days.").of(
-            "list", excludes=("after", "limit", "by", "kind", "follow")
+            "list", excludes=("after", "limit", "by", "kind", "level", "follow")
         ),
         modifier("/after:CURSOR", "Only events after this cursor.").of("list"),
         modifier("/limit:COUNT", "The maximum number of events; 50 by default.").of("list"),
@@ -102,6 +103,7 @@ EVENTS = ObjectSpec(
         modifier("/kind:KIND", "Only events of this kind (group) or name (group.moved); --output json shows both.").of(
             "list"
         ),
+        modifier("/level:LEVEL", "Only events of at least this level: information, warning or error.").of("list"),
         modifier("/csv", "Print CSV for a spreadsheet.").of("list", excludes=("follow",)),
         modifier("/follow", "Keep printing new events until interrupted.").of("list"),
         HELP,

@@ -7,14 +7,15 @@ import io
 import itertools
 import json
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
-from clussvc.admin.client import POLL_EVENTS_MAX
+from clussvc.admin.client import POLL_EVENTS_MAX, at_level
 from clussvc.model.properties.common import in_difference
-from clussvc.model.records import Selection
+from clussvc.model.records import LEVELS, Selection
 from clussvc.plugin.commands.declaration import flag, option, query, together
-from clussvc.plugin.commands.kinds import TIME, Number, Word
+from clussvc.plugin.commands.kinds import TIME, Choice, Number, Word
 from clussvc.plugin.commands.output import screen
 from clussvc.plugin.commands.output.screen import Screen
 from clussvc.plugin.commands.session import Session, UsageError
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 EVENTS_SHOWN: Final = 50
 LIMIT: Final = Number("count", 1, POLL_EVENTS_MAX)
+LEVEL: Final = Choice(*LEVELS)
 CURSOR: Final = Number("event")
 COLUMNS: Final = ("event_id", "severity", "name", "object", "node", "who", "reason", "message")
 _LINE: Final = "{:>9}  {:<23}  {:>5}  {:<5}  {}"
@@ -43,6 +45,7 @@ CSV: Final = flag("--csv", "Print CSV for a spreadsheet.", "as_csv")
 @option("--object", Word("object"), "Only events about this group, resource, node or other object.")
 @option("--by", Word("person"), "Only changes made by this administrator.", "who")
 @option("--kind", Word("kind"), "Only events of this kind (group) or name (group.moved).")
+@option("--level", LEVEL, "Only events of at least this level: warning shows warnings and errors.")
 @option("--limit", LIMIT, "At most this many; 50 by default.", "-n")
 @option("--after", CURSOR, "Only events after this one.")
 @flag("--follow", "Keep printing new events until interrupted.", "-f")
@@ -86,21 +89,47 @@ def _read(session: Session, limit: int, after: int | None, only: Mapping[str, An
     if after is not None:
         page = _poll(session, limit, after, Selection(**only))
         cursor = page["cursor"]
-        if len(page["events"]) == limit and session.client.events(cursor, limit=1, only=only)[0]:
+        if len(page["events"]) == limit and _poll(session, 1, cursor, Selection(**only))["events"]:
             session.note(f"The list ends at the limit of {limit}. Continue with --after={cursor}.")
         elif any(cursor <= period["before"] for period in page.get("missing", ())):
             session.note(f"The search stopped at the missing events. Continue with --after={cursor}.")
         return page
     requested = min(limit + 1, POLL_EVENTS_MAX)
-    answer = session.call(api.event_stream.newest(requested, only=Selection(**only)))
+    answer = _newest(session, requested, Selection(**only))
     if len(answer["events"]) == requested:
         remedy = f"Raise it, up to --limit={POLL_EVENTS_MAX}, or read from the oldest with --after=0."
         session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
     return {**answer, "events": answer["events"][-limit:]}
 
 
+def _newest(session: Session, limit: int, only: Selection) -> Events:
+    """Return the newest events. If the node ignores the level, earlier pages are read until there are enough."""
+    answer = page = session.call(api.event_stream.newest(limit, only=only))
+    events = at_level(page["events"], only.level)
+    has_more = len(page["events"]) == limit
+    while has_more and len(events) < limit:
+        earlier = replace(only, before=page["events"][0]["cursor"])
+        page = session.call(api.event_stream.newest(POLL_EVENTS_MAX, only=earlier))
+        events = at_level(page["events"], only.level) + events
+        has_more = len(page["events"]) == POLL_EVENTS_MAX
+    return {**answer, **page, "events": events[-limit:], "cursor": answer["cursor"]}
+
+
 def _poll(session: Session, limit: int, after: int, only: Selection) -> PolledEvents:
-    """Return the events after a cursor. A poll ends at a gap in the history, so an empty one is continued."""
+    """Return the events after a cursor. If the node ignores the level, later pages are read until there are enough."""
+    answer = page = _poll_page(session, limit, after, only)
+    events = at_level(page["events"], only.level)
+    has_more = len(page["events"]) == limit
+    while has_more and len(events) < limit:
+        page = _poll_page(session, POLL_EVENTS_MAX, page["cursor"], only)
+        events = events + at_level(page["events"], only.level)
+        has_more = len(page["events"]) == POLL_EVENTS_MAX
+    cursor = events[limit - 1]["cursor"] if events[limit:] else page["cursor"]
+    return {**answer, **page, "events": events[:limit], "cursor": cursor}
+
+
+def _poll_page(session: Session, limit: int, after: int, only: Selection) -> PolledEvents:
+    """Return one page of events. A poll ends at a gap in the history, so an empty one is continued."""
     page = session.call(api.event_stream.poll(after, limit, 0, only=only))
     gaps_end = max((period["before"] for period in page.get("missing", ())), default=0)
     while not page["events"] and after < page["cursor"] <= gaps_end:

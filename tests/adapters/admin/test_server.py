@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import Pyro5
@@ -23,6 +24,8 @@ from clussvc.admin.server import AdminServer
 from clussvc.admin.serving import listener
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
 from clussvc.model.errors import ClusterError
+from clussvc.model.records import EVERYTHING
+from clussvc.state.updates import RecordAudit
 from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
@@ -509,6 +512,15 @@ def test_events_resume_at_the_cursor(place: AdminFixture, local: ClusterClient) 
 
     stored = [entry.cursor for entry in place.access.history(after=0, limit=10_000)]
     assert stored == seen
+
+
+def test_following_skips_lower_levels_even_if_the_node_sends_them(place: AdminFixture, local: ClusterClient) -> None:
+    """A node of release 0.5.0 ignores the level."""
+    history = place.access.history
+    place.access.history = lambda only=EVERYTHING, **bounds: history(only=replace(only, level=""), **bounds)
+    place.access.execute(RecordAudit(action="backup", message="Look.", node=place.access.node_id(), warning=True))
+
+    assert next(local.follow(0, only={"level": "warning"}))["message"] == "Look."
 
 
 def test_a_long_poll_returns_when_an_event_occurs(place: AdminFixture, local: ClusterClient) -> None:

@@ -14,6 +14,7 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.state.updates import RecordAudit
 from tests.adapters.resources.types.conftest import needs
 from tests.cli.http_api.support import curl, json_body, served_api
 from tests.docs.pages import DOCS
@@ -248,6 +249,14 @@ def test_a_stream_starts_with_new_events_and_resumes_without_gap_or_repetition(s
 
     with client.events("?kind=group.created&after=0", {"Last-Event-ID": first["id"]}) as events:
         assert [message["data"]["object"] for message in (first, next(events), next(events))] == ["A", "B", "C"]
+
+
+def test_a_stream_is_filtered_by_level(server):
+    client = server.with_token("read-only")
+    server.send(api.group.create("A"))
+    server.access.execute(RecordAudit(action="backup", message="Look.", node=server.access.node_id(), warning=True))
+    with client.events("?level=warning&after=0") as events:
+        assert next(events)["data"]["name"] == "audit.backup"
 
 
 def test_the_stream_of_a_deploy_token_has_only_its_groups(server):

@@ -124,8 +124,12 @@ export class EventList {
     this.panel.load();
   }
 
+  get level() {
+    return this.kind.value === "changes" ? "" : this.kind.value;
+  }
+
   csvCommand() {
-    const filters = { object: this.object() || null, by: this.user.value.trim() || null };
+    const filters = { object: this.object() || null, by: this.user.value.trim() || null, level: this.level || null };
     return command("events list", { ...this.period.options, ...filters, limit: BATCH, csv: true });
   }
 
@@ -135,7 +139,7 @@ export class EventList {
   }
 
   // Returns a page of events, newest first; the cursor to continue from, or 0; and notes about missing periods. The
-  // service cannot filter by text or severity, so that is done here, on a limited number of events at a time.
+  // service cannot filter by text, nor 0.5.0 by level, so that is done here, on a limited number of events at a time.
   async find() {
     const { sinceMs, untilMs } = this.period.span;
     const [kind, words] = [this.kind.value, this.search.value.toLowerCase().split(/\s+/).filter(Boolean)];
@@ -148,7 +152,7 @@ export class EventList {
     const missing = new Set();
     let before = this.before.at(-1) ?? 0;
     for (let count = 0; count < BATCHES_MAX; count++) {
-      const batch = { ...only, numbered: kind === "changes", before };
+      const batch = { ...only, level: this.level, numbered: kind === "changes", before };
       const { events, notes = [] } = await query("EventStream", "newest", limit, batch);
       for (const note of notes) missing.add(note);
       found.push(...events.filter(matches).reverse());
